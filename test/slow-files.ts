@@ -83,6 +83,7 @@ export const SLOW_SIMULATIONS = inFolder('simulation/nodes', [
   'rates',
   'replica-placement',
   'shared-delays',
+  'slow-nodes',
   'stalled-work',
 ]);
 

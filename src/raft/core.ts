@@ -53,8 +53,6 @@ export interface Leadership {
   transfer: { readonly to: NodeId; elapsed: number; asked: boolean } | undefined;
   /** The oldest unfinished write at the last quorum check. If it is still unfinished at the next one, the disk hangs (R10). */
   writeAtCheck: number | undefined;
-  /** The number of quorum checks in a row that have found the disk hanging. */
-  hungChecks: number;
 }
 
 /** A write that the driver has taken and not yet reported as completed. */

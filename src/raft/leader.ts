@@ -47,7 +47,6 @@ export function becomeLeader(core: Core): void {
     reads: [],
     transfer: undefined,
     writeAtCheck: undefined,
-    hungChecks: 0,
   };
   core.becomeLeader(leadership);
   followMembership(core, { countAsHeard: false });
@@ -205,6 +204,7 @@ export function tickLeader(core: Core): void {
   const leadership = core.leading;
   core.electionElapsed += 1;
   leadership.heartbeatElapsed += 1;
+  const wasTransferring = leadership.transfer !== undefined;
   if (leadership.transfer !== undefined) {
     leadership.transfer.elapsed += 1;
     if (leadership.transfer.elapsed >= core.options.electionTimeoutTicks) {
@@ -214,7 +214,7 @@ export function tickLeader(core: Core): void {
   }
   if (core.electionElapsed >= core.options.electionTimeoutTicks) {
     core.electionElapsed = 0;
-    if (!mayStayLeader(core, leadership)) {
+    if (!mayStayLeader(core, leadership, wasTransferring)) {
       core.becomeFollower(core.term, undefined);
       return;
     }
@@ -223,7 +223,7 @@ export function tickLeader(core: Core): void {
 }
 
 /** CheckQuorum (thesis 6.2). A leader steps down if it hears no majority, or if its disk hangs and no voter takes over (R10). */
-function mayStayLeader(core: Core, leadership: Leadership): boolean {
+function mayStayLeader(core: Core, leadership: Leadership, wasTransferring: boolean): boolean {
   const heard = new Map<NodeId, boolean>([[core.id, true]]);
   for (const [peer, progress] of leadership.peers) heard.set(peer, progress.takeHeard());
   const membership = core.memberships.current;
@@ -234,9 +234,9 @@ function mayStayLeader(core: Core, leadership: Leadership): boolean {
   const oldest = core.pendingWrites[0]?.number;
   const hangs = oldest !== undefined && oldest === leadership.writeAtCheck;
   leadership.writeAtCheck = oldest;
-  leadership.hungChecks = hangs ? leadership.hungChecks + 1 : 0;
   if (!hangs || membersOf({ ...membership, learners: [] }).every(voter => voter === core.id)) return true;
-  if (leadership.hungChecks > 1) return false;
+  // A transfer that begins here lasts until the next check.
+  if (wasTransferring) return false;
   const longestFirst = [...leadership.peers].sort(([, a], [, b]) => b.match - a.match);
   return longestFirst.some(([peer]) => transferLeadership(core, peer));
 }

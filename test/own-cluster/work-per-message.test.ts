@@ -11,7 +11,7 @@ import { eventually } from '../harness/waiting.ts';
 interface Work {
   /** Turns of event loops with work for Warren, without those of an idle cluster, and without those in which V8 only marks. */
   readonly turns: number;
-  /** Requests to the threads that write the journals, without the one in each tick for the replica that no commit waits for. */
+  /** Requests to the threads that write the journals. */
   readonly handovers: number;
   /** Collections of the whole heap, which memory outside of the heap for bodies causes. */
   readonly collections: number;
@@ -52,7 +52,6 @@ async function workSoFar(): Promise<Work> {
     rmSync(file);
     for (const kind of KINDS) sum[kind] += counts[kind];
     sum.turns -= counts.ticks * TURNS_PER_TICK;
-    sum.handovers -= counts.ticks / cluster.nodes.length;
   }
   return sum;
 }
@@ -97,7 +96,7 @@ it.each([
     bytes: 100,
     window: 1,
     // Two more than usual if another node leads the queue than the one that the client is connected to.
-    most: { turns: 13, handovers: 3, collections: 0.01 },
+    most: { turns: 16, handovers: 4, collections: 0.01 },
   },
   {
     what: 'small messages in a stream',

@@ -31,7 +31,8 @@ export const handOverToFast = (
   group: HandedOver,
   mayLead: (node: NodeId) => boolean,
   isSlow: (node: NodeId) => boolean,
-): boolean => handOver(group, node => mayLead(node) && !isSlow(node)) || handOver(group, mayLead);
+  turn = 0,
+): boolean => handOver(group, node => mayLead(node) && !isSlow(node), turn) || handOver(group, mayLead, turn);
 
 export interface DepartureDependencies {
   /** Group 0 and the shards. */

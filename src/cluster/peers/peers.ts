@@ -27,18 +27,21 @@ interface Peer {
 /** The nodes that this one is linked to. */
 export class Peers {
   readonly #queuedBytesMax: number;
+  readonly #isStandby: boolean;
   readonly #monotonicMs: () => number;
   readonly #byNode = new Map<NodeId, Peer>();
   readonly #writer = new ByteWriter(512);
 
-  constructor(options: { readonly queuedBytesMax: number }, monotonicMs: () => number) {
+  constructor(options: { readonly queuedBytesMax: number; readonly isStandby?: boolean }, monotonicMs: () => number) {
+    this.#isStandby = options.isStandby === true;
     this.#monotonicMs = monotonicMs;
     this.#queuedBytesMax = options.queuedBytesMax;
   }
 
   connected(node: NodeId, link: PeerLink): void {
     const { newestVersion, isStandby } = link.peer;
-    const roundTrips = newestVersion >= VERSIONS.v0_8_0 && !isStandby ? new RoundTrips() : undefined;
+    const roundTrips =
+      newestVersion >= VERSIONS.v0_8_0 && !isStandby && !this.#isStandby ? new RoundTrips() : undefined;
     const connectedMs = this.#monotonicMs();
     this.#byNode.set(node, { link, connectedMs, roundTrips, leaders: new Map(), assemblers: new WeakMap() });
   }

@@ -1,5 +1,5 @@
 import type { GroupId, NodeId } from '../../lib/ids.ts';
-import { handOver } from '../membership/handover.ts';
+import { handOver, handOverToFast } from '../membership/handover.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { Peers } from '../peers/peers.ts';
 
@@ -88,7 +88,8 @@ export class LeaderBalance {
       const turn = this.#handedOver.get(group) ?? 0;
       if (!driver.isServing || !driver.raft.acceptsProposals || turn >= driver.raft.membership.voters.length - 1)
         continue;
-      if (handOver(driver, node => !this.#deps.isLeaving(node), turn)) this.#handedOver.set(group, turn + 1);
+      if (handOverToFast(driver, node => !this.#deps.isLeaving(node), this.#deps.isSlow, turn))
+        this.#handedOver.set(group, turn + 1);
     }
   }
 }

@@ -15,8 +15,8 @@ import type { NodeId } from '../../lib/ids.ts';
  *
  * - At most one node is slow or on probation, because the other nodes must lead. A new suspect ends a probation.
  * - A node is compared with the slowest other one, so none is slow if all are busy or far apart.
- * - Leaders do not circle. Time that a node spends working is no lateness. If the lateness follows the leaders to
- *   another node anyway, their load is its cause: they return, and stay.
+ * - Leaders do not circle. Time that a node spends working is no lateness. If a lateness ends with the handover
+ *   and then shows at another node, the leaders' load is its cause: they return, and stay.
  */
 
 /** A node is judged by its third worst of the last ten seconds, so one or two hiccups mean nothing. */
@@ -25,6 +25,8 @@ const SECONDS_FORGIVEN = 2;
 /** A slow node is later than all others by this factor, and by enough for clients to notice. */
 const TIMES_LATER = 4;
 const LATE_MS_MIN = 40;
+/** A slow node stays so down to this factor, because its leaders have made the other nodes busier. */
+const TIMES_LATER_STILL = 2;
 /** Up to this time, the shortest round trip to a node is its distance, and no lateness. */
 const DISTANCE_MS_MAX = 100;
 /** A message can wait for this number of turns of a busy event loop. */
@@ -33,8 +35,8 @@ const PROBATION_MS_FIRST = 20_000;
 const PROBATION_MS_MAX = 20 * 60_000;
 /** After this time, relapses are forgotten, and so is the finding that load was the cause. */
 const MEMORY_MS = 60 * 60_000;
-/** Lateness that follows the leaders shows at their new node within this time. It needs as long again to show that it has left. */
-const FOLLOWS_MS = 15_000;
+/** Lateness that ends with the handover has left the reports after this time. */
+const CURED_MS = (SECONDS_KEPT + 3) * 1_000;
 
 /** The measurements of one node, each as `lastingMs` of its seconds. */
 export interface Report {
@@ -53,16 +55,15 @@ export type Reports = ReadonlyMap<NodeId, Report>;
 export const lastingMs = (secondsMs: readonly number[]): number =>
   secondsMs.toSorted((a, b) => b - a)[SECONDS_FORGIVEN] ?? 0;
 
-const isFarLater = (lateMs: number, othersMs: number): boolean =>
-  lateMs > Math.max(LATE_MS_MIN, TIMES_LATER * othersMs);
-
 /** Returns the node that is far later than all others. Two nodes cannot tell which of them is late. */
 export function suspectIn(reports: Reports): (Slowness & { readonly node: NodeId }) | undefined {
   if (reports.size < 3 || ![...reports.values()].some(hasLateness)) return undefined;
   const suspects = [...reports].flatMap(([node, own]) => {
     const others = [...reports.values()].filter(report => report !== own);
-    const slowness = lateAnswers(node, own, others) ?? lateSyncs(own, others);
-    return slowness === undefined ? [] : [{ node, ...slowness }];
+    const times = own.verdict === undefined ? TIMES_LATER : TIMES_LATER_STILL;
+    return [lateAnswers(node, own, others), lateSyncs(own, others)].flatMap(found =>
+      found !== undefined && found.lateMs > Math.max(LATE_MS_MIN, times * found.othersMs) ? { node, ...found } : [],
+    );
   });
   // Commits need not wait for the leader's disk, so late answers are worse.
   return suspects.find(({ cause }) => cause !== 'disk') ?? suspects[0];
@@ -81,7 +82,7 @@ function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slow
   let othersMs = 0;
   for (const { roundTrips } of others)
     for (const [peer, trip] of roundTrips) if (peer !== node) othersMs = Math.max(othersMs, trip.lateMs);
-  if (!isFarLater(lateMs, othersMs) || lateMs <= othersMs + BUSY_TURNS * own.workMs) return undefined;
+  if (lateMs <= othersMs + BUSY_TURNS * own.workMs) return undefined;
   const isStalled = own.stallMs > LATE_MS_MIN / 2 && others.every(({ stallMs }) => own.stallMs > 2 * stallMs);
   return { cause: isStalled ? 'cpu' : 'network', lateMs, othersMs };
 }
@@ -89,7 +90,7 @@ function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slow
 function lateSyncs({ syncMs: lateMs, stallMs }: Report, others: readonly Report[]): Slowness | undefined {
   const othersMs = Math.max(...others.map(({ syncMs }) => syncMs));
   // A sync also takes long if the whole process stands still.
-  return isFarLater(lateMs, othersMs) && lateMs > 2 * stallMs ? { cause: 'disk', lateMs, othersMs } : undefined;
+  return lateMs > 2 * stallMs ? { cause: 'disk', lateMs, othersMs } : undefined;
 }
 
 /** The judgement of one node about itself. */
@@ -97,13 +98,11 @@ export class Judgement {
   readonly #self: NodeId;
   #verdict: SlowNode | undefined;
   #probationMs = PROBATION_MS_FIRST;
-  /** The last time at which this node was slow. */
-  #slowMs = Number.NEGATIVE_INFINITY;
-  /** The last time at which a node gave up its leaders. */
-  #handover: { readonly node: NodeId; readonly cause: SlowCause; readonly atMs: number } | undefined;
-  #slowOther: NodeId | undefined;
+  /** The first and the last time at which this node was slow, for its latest verdict. */
+  #slowFromMs = 0;
+  #slowUntilMs = Number.NEGATIVE_INFINITY;
   /** A lateness of this node that has turned out to come from load. */
-  #excused: { readonly cause: SlowCause; readonly untilMs: number } | undefined;
+  #excused: (Slowness & { readonly untilMs: number }) | undefined;
 
   constructor(self: NodeId) {
     this.#self = self;
@@ -111,51 +110,38 @@ export class Judgement {
 
   /** Takes the present reports, including this node's. Returns undefined if this node may lead. */
   judge(nowMs: number, reports: Reports): SlowNode | undefined {
-    const self = this.#self;
-    const other = this.#noteSlowOther(nowMs, reports);
-    const suspect = suspectIn(reports);
-    const was = this.#verdict;
-    // Two nodes can have decided at the same time, or on both sides of a network partition.
-    if (other !== undefined && (was === undefined || other < self)) this.#verdict = undefined;
-    else if (suspect === undefined) {
-      const returnsInMs = this.#slowMs + this.#probationMs - nowMs;
-      this.#verdict = was !== undefined && returnsInMs > 0 ? { ...was, returnsInMs } : undefined;
-    } else if (suspect.node === self) this.#suspected(nowMs, suspect);
-    else {
-      const { cause } = suspect;
-      if (this.#handedOver(cause, nowMs - FOLLOWS_MS) === self) this.#excused = { cause, untilMs: nowMs + MEMORY_MS };
-      this.#verdict = undefined;
-    }
+    this.#verdict = this.#next(nowMs, reports, this.#verdict);
     return this.#verdict;
   }
 
-  #suspected(nowMs: number, { cause, lateMs, othersMs }: Slowness): void {
+  #next(nowMs: number, reports: Reports, was: SlowNode | undefined): SlowNode | undefined {
+    const self = this.#self;
+    // Two nodes can have decided at the same time, or on both sides of a network partition.
+    for (const [node, { verdict }] of reports)
+      if (node !== self && verdict !== undefined && (was === undefined || node < self)) return undefined;
+    const suspect = suspectIn(reports);
+    if (suspect?.node === self) return this.#suspected(nowMs, suspect);
+    if (was === undefined) return undefined;
+    if (suspect === undefined) {
+      const returnsInMs = this.#slowUntilMs + this.#probationMs - nowMs;
+      return returnsInMs > 0 ? { ...was, returnsInMs } : undefined;
+    }
+    // This node is among the others with which the suspect was compared.
+    const isCured = suspect.othersMs < was.lateMs / 2 && this.#slowUntilMs - this.#slowFromMs <= CURED_MS;
+    if (isCured && suspect.cause === was.cause) this.#excused = { ...was, untilMs: nowMs + MEMORY_MS };
+    return undefined;
+  }
+
+  #suspected(nowMs: number, { cause, lateMs, othersMs }: Slowness): SlowNode | undefined {
     if (this.#verdict === undefined) {
-      if (this.#excused?.cause === cause && nowMs < this.#excused.untilMs) return;
-      if ((this.#handedOver(cause, nowMs - 2 * FOLLOWS_MS) ?? this.#self) !== this.#self) return;
-      const isRelapse = nowMs - this.#slowMs < MEMORY_MS;
+      const excused = this.#excused;
+      if (excused?.cause === cause && nowMs < excused.untilMs && lateMs < TIMES_LATER * excused.lateMs)
+        return undefined;
+      const isRelapse = nowMs - this.#slowUntilMs < MEMORY_MS;
       this.#probationMs = isRelapse ? Math.min(2 * this.#probationMs, PROBATION_MS_MAX) : PROBATION_MS_FIRST;
-      this.#handover = { node: this.#self, cause, atMs: nowMs };
+      this.#slowFromMs = nowMs;
     }
-    this.#slowMs = nowMs;
-    this.#verdict = { cause, lateMs, othersMs, returnsInMs: undefined };
-  }
-
-  /** Returns the node that has given up its leaders for this cause since that time. */
-  #handedOver(cause: SlowCause, sinceMs: number): NodeId | undefined {
-    const last = this.#handover;
-    return last?.cause === cause && last.atMs >= sinceMs ? last.node : undefined;
-  }
-
-  /** Returns another node that is slow or on probation. */
-  #noteSlowOther(atMs: number, reports: Reports): NodeId | undefined {
-    const known = this.#slowOther;
-    this.#slowOther = undefined;
-    for (const [node, { verdict: cause }] of reports) {
-      if (node === this.#self || cause === undefined) continue;
-      if (node !== known) this.#handover = { node, cause, atMs };
-      this.#slowOther = node;
-    }
-    return this.#slowOther;
+    this.#slowUntilMs = nowMs;
+    return { cause, lateMs, othersMs, returnsInMs: undefined };
   }
 }

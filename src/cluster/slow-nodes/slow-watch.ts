@@ -64,6 +64,11 @@ export class SlowWatch {
     return this.#reports.get(node)?.verdict;
   }
 
+  get isAnySlow(): boolean {
+    for (const { verdict } of this.#reports.values()) if (verdict !== undefined) return true;
+    return false;
+  }
+
   tick(): void {
     const { clock, store } = this.#deps;
     this.#stalls.add(clock.lateMs);

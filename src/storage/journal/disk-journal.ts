@@ -135,7 +135,8 @@ class WriteThread implements JournalThread {
     }
     this.#mailbox.post((outcome, tookMs) => {
       if (outcome.outcome === 'done') operations.forEach(releaseBuffers);
-      this.#replied({ did: 'work', number, tookMs, ...outcome });
+      const hasSync = operations.some(operation => operation.do === 'sync');
+      this.#replied({ did: 'work', number, tookMs: hasSync ? tookMs : undefined, ...outcome });
     });
   }
 

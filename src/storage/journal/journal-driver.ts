@@ -60,7 +60,7 @@ export class JournalDriver {
   readonly #options: JournalDriverOptions;
   readonly #deps: JournalDriverDependencies;
   readonly core: Journal;
-  /** The times of works, most of which are a write and its sync. */
+  /** The times of the works that have a sync. */
   readonly syncs = new Waits();
   readonly #writer: JournalThread;
   readonly #reader: JournalThread;

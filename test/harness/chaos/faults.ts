@@ -159,13 +159,15 @@ export const FAULTS: Readonly<Record<string, Fault<FaultWorld>>> = {
   'slow-loss': {
     what: 'a node loses 5 % of its packets',
     leavesMajority: true,
-    run: (world, victim, others) =>
-      healed(world, () => {
-        for (const other of others) {
-          world.network.lose(victim, other, 5);
-          world.network.lose(other, victim, 5);
-        }
-      }),
+    run: async (world, victim, others) => {
+      for (const other of others) {
+        world.network.lose(victim, other, 5);
+        world.network.lose(other, victim, 5);
+      }
+      await delay(NOTICED_MS);
+      await aWhile(world);
+      world.network.heal();
+    },
   },
   'one-link': {
     what: 'two nodes do not reach each other, the third reaches both',

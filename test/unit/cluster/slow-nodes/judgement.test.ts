@@ -85,9 +85,19 @@ it('ends a probation when another node becomes slow', () => {
   expect(pass(5, {}, DISK)).toEqual([0, 4, 0]);
 });
 
-it('calls a second node slow that stays late after the leaders have returned', () => {
+it.each([0, 18])('keeps leaders whose load has made the next node late after %i seconds', seconds => {
   const pass = threeNodes();
   pass(10, PAUSED);
-  expect(pass(20, {}, PAUSED)).toEqual([0, 0, 0]);
-  expect(pass(10, {}, PAUSED)[1]).toBeGreaterThan(5);
+  pass(seconds);
+  pass(10, {}, PAUSED);
+  expect(pass(1_000, PAUSED)).toEqual([0, 0, 0]);
+  expect(pass(5, { lateMs: 2_000, stallMs: 2_000 })).toEqual([5, 0, 0]);
+});
+
+it('does not excuse a node that is still slow because another one was slower', () => {
+  const pass = threeNodes();
+  pass(8, DISK);
+  pass(8, DISK, { syncMs: 600 });
+  expect(pass(5, DISK)).toEqual([4, 0, 0]);
+  expect(pass(100, DISK, { syncMs: 30 })).toEqual([100, 0, 0]);
 });
