@@ -191,6 +191,7 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
     'queue-moves',
     'placement',
     'membership',
+    'slow-nodes',
     'peers',
     'node-session',
     'metadata',

@@ -1,4 +1,4 @@
-/** What makes a node slow. Sent as indexes in this list, so new values must come last. */
+/** The causes of a node's slowness. Sent as indexes in this list, so new values must come last. */
 export const SLOW_CAUSES = ['disk', 'cpu', 'network'] as const;
 export type SlowCause = (typeof SLOW_CAUSES)[number];
 

@@ -2,7 +2,7 @@ import type { SlowCause, SlowNode, Slowness } from '../../broker/operators/slow-
 import type { NodeId } from '../../lib/ids.ts';
 
 /**
- * A slow follower delays nobody, but a slow leader delays all clients of its shard. So a slow node leads nothing (R42).
+ * A slow follower delays no commit, but a slow leader delays all clients of its shard. So a slow node leads nothing (R42).
  * This file decides which node that is. It is pure: `slow-watch.ts` measures, and exchanges the reports.
  *
  * All nodes have the same reports, and find the same suspect in them. Each node then decides only about itself:

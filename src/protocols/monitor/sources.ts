@@ -24,7 +24,7 @@ export interface PeerFacts {
   /** The name that RabbitMQ's tools see. */
   readonly name: string;
   readonly isLinked: boolean;
-  /** Those of the present link. */
+  /** The round trips on the present link. */
   readonly roundTrips: Histogram | undefined;
 }
 

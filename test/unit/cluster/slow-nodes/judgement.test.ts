@@ -3,7 +3,7 @@ import { Judgement, type Report, suspectIn } from '../../../../src/cluster/slow-
 import { nodeId } from '../../../../src/lib/ids.ts';
 
 interface Health extends Partial<Omit<Report, 'roundTrips'>> {
-  /** What the node adds to each round trip: always, and often. */
+  /** The time that the node adds to each round trip: always, and often. */
   readonly farMs?: number;
   readonly lateMs?: number;
 }
