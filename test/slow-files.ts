@@ -68,6 +68,7 @@ export const SLOW_UNITS = [
     'soak/choice',
     'soak/run-command',
     'soak/table',
+    'storage/level-table',
     'storage/journal/thread-mailbox',
     'storage/stored-pages',
   ]),

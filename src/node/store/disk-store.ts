@@ -3,8 +3,9 @@ import type { Logger } from '../../lib/logger.ts';
 import { type Failure, failed, type Result, succeeded } from '../../lib/result.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import { openLevel } from '../../storage/checkpoints/level-directory.ts';
+import { takeLock, type Unlock } from '../../storage/checkpoints/level-lock.ts';
 import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
-import { DataDirectory } from '../../storage/files/data-directory.ts';
+import { DataDirectory, lockOf } from '../../storage/files/data-directory.ts';
 import { DiskRoom } from '../../storage/files/disk-room.ts';
 import { isReadError } from '../../storage/files/read-bytes.ts';
 import { type OpenedJournal, openDiskJournal } from '../../storage/journal/disk-journal.ts';
@@ -15,7 +16,7 @@ import { GroupStore, READ_ERROR_ADVICE } from './group-store.ts';
 import { unusableDirectory } from './stored-formation.ts';
 
 /**
- * Opens a data directory: first the key-value store, then the journal, whose recovery says what each group still has.
+ * Opens a data directory: first its lock and the key-value store, then the journal, whose recovery says what each group still has.
  * It watches the free space, and reports a shortage, so that the node can stop publishers before a write fails.
  * The rules for entries and checkpoints are in `GroupStore`, which the simulator shares.
  */
@@ -27,6 +28,8 @@ export interface DiskStoreOptions {
   readonly freeBytesMin: number;
   /** See `GroupStoreDependencies`. */
   readonly isOffline?: boolean;
+  /** See `openLevel`. */
+  readonly mendsTables?: boolean;
 }
 
 export interface DiskStoreDependencies {
@@ -52,6 +55,7 @@ interface DiskStoreParts {
   readonly directory: DataDirectory;
   readonly journal: JournalDriver;
   readonly level: LevelStore;
+  readonly unlock: Unlock;
   readonly room: DiskRoom;
   readonly groups: readonly RecoveredGroup[];
   readonly lost: readonly Location[];
@@ -80,7 +84,7 @@ export class DiskStore extends GroupStore {
 
   /** Opens a data directory, or returns an error text. */
   static async open(options: DiskStoreOptions, { clock, logger, failed }: DiskStoreDependencies): Promise<OpenedStore> {
-    const { freeBytesMin, isOffline = false } = options;
+    const { freeBytesMin, isOffline = false, mendsTables = false } = options;
     let directory: DataDirectory;
     let room: DiskRoom;
     try {
@@ -90,15 +94,18 @@ export class DiskStore extends GroupStore {
       return { ok: false, error: unusableDirectory(options.directory, error as Error) };
     }
     let level: LevelStore;
+    let unlock: Unlock | undefined;
     try {
+      unlock = await takeLock(lockOf(directory.path));
       const opened = await openLevel(
-        { directory: directory.level, isLeftover: directory.isNew, ...LEVEL },
+        { directory: directory.level, isLeftover: directory.isNew, mendsTables, ...LEVEL },
         { failed, room: isRetry => room.available(isRetry) },
       );
       if (opened.setAside !== undefined) logger.error({}, opened.setAside);
       level = opened.store;
     } catch (error) {
       room.close();
+      await unlock?.();
       return levelRefusal(options.directory, error as Error);
     }
     const opened = await openJournal(directory, {
@@ -108,6 +115,7 @@ export class DiskStore extends GroupStore {
     if (!opened.ok) {
       room.close();
       await level.close();
+      await unlock();
       return opened;
     }
     // Only now the journal says by itself what it lacks.
@@ -116,7 +124,7 @@ export class DiskStore extends GroupStore {
     const { segments, tornBytes, damages } = report;
     logger.info({ segments, tornBytes, groups: groups.length }, 'journal recovered');
     if (damages.length > 0) logger.error({ places: damages.length }, `the journal is damaged: ${listed(damages)}`);
-    const parts = { directory, level, journal, room, groups, lost, isOffline };
+    const parts = { directory, level, unlock, journal, room, groups, lost, isOffline };
     return succeeded(new DiskStore(parts, { clock, logger, failed }));
   }
 
@@ -153,11 +161,12 @@ export class DiskStore extends GroupStore {
 
   async close(): Promise<void> {
     for (const cancel of this.#timers) cancel();
-    const { directory, room, journal, level } = this.#parts;
+    const { directory, room, journal, level, unlock } = this.#parts;
     room.close();
     await journal.close();
     await level.close();
     directory.noteOwner('stopped');
+    await unlock();
   }
 
   #checkRoom(): void {

@@ -55,6 +55,8 @@ export interface DiskMode {
   readonly isForReal: boolean;
   /** Whether the former cluster continues without this directory. */
   readonly asCopy?: boolean;
+  /** See `openLevel`. */
+  readonly mendsTables?: boolean;
 }
 
 type DiskConfig = DirectoryUser & Partial<Pick<Config, 'diskFreeBytesMin'>>;
@@ -81,7 +83,7 @@ export async function workOnDisk<Report extends object>(
 
 async function openAndWork<Report extends object>(
   config: DiskConfig,
-  { isForReal, asCopy = false }: DiskMode,
+  { isForReal, asCopy = false, mendsTables = false }: DiskMode,
   logger: Logger,
   work: DiskWork<Report>,
 ): Promise<Result<Report, string>> {
@@ -107,10 +109,11 @@ async function openAndWork<Report extends object>(
           id: stored.value.directoryId,
           freeBytesMin: config.diskFreeBytesMin ?? 0,
           isOffline: true,
+          mendsTables,
         },
         deps,
       )
-    : UnchangedStore.open({ path: config.dataDir, id: stored.value.directoryId }, deps);
+    : UnchangedStore.open({ path: config.dataDir, id: stored.value.directoryId, mendsTables }, deps);
   const opened = await Promise.race([opening, hasFailed]);
   if (!opened.ok) return opened;
   const store = opened.value;
@@ -131,7 +134,7 @@ export async function recoverCluster(
   mode: DiskMode,
   logger: RootLogger,
 ): Promise<Result<DiskRecovery, string>> {
-  const done = await workOnDisk(config, mode, logger, async (store, clock) => {
+  const done = await workOnDisk(config, { ...mode, mendsTables: true }, logger, async (store, clock) => {
     const survivor = await inspectSurvivor(store, store.recovered, { checksAll: true });
     if (!survivor.ok) return failed(`${survivor.error}; use the data directory of another node`);
     const ends = await lastEntries(store);

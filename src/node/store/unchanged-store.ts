@@ -2,9 +2,10 @@ import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Result, succeeded } from '../../lib/result.ts';
 import { openLevel } from '../../storage/checkpoints/level-directory.ts';
+import { takeLockUnchanged, type Unlock } from '../../storage/checkpoints/level-lock.ts';
 import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
 import { viewLevel } from '../../storage/checkpoints/level-view.ts';
-import { DataDirectory } from '../../storage/files/data-directory.ts';
+import { DataDirectory, lockOf } from '../../storage/files/data-directory.ts';
 import type { JournalDriver } from '../../storage/journal/journal-driver.ts';
 import { LEVEL, levelRefusal, openJournal } from './disk-store.ts';
 import { GroupStore, type GroupStoreDependencies } from './group-store.ts';
@@ -12,7 +13,7 @@ import { GroupStore, type GroupStoreDependencies } from './group-store.ts';
 interface UnchangedParts {
   readonly level: LevelStore;
   readonly journal: JournalDriver;
-  readonly remove: () => void;
+  readonly release: () => Promise<void>;
 }
 
 /** The data of a node that does not run, for commands that only look at it: no file of its directory changes. */
@@ -29,7 +30,11 @@ export class UnchangedStore extends GroupStore {
   }
 
   static async open(
-    { path, id = '' }: { readonly path: string; readonly id: string | undefined },
+    {
+      path,
+      id = '',
+      mendsTables = false,
+    }: { readonly path: string; readonly id: string | undefined; readonly mendsTables?: boolean },
     {
       clock,
       logger,
@@ -38,13 +43,22 @@ export class UnchangedStore extends GroupStore {
   ): Promise<Result<UnchangedStore, string>> {
     const directory = DataDirectory.at(path);
     const view = viewLevel(directory.level);
+    let unlock: Unlock | undefined;
+    const release = async (): Promise<void> => {
+      view.remove();
+      await unlock?.();
+    };
     let level: LevelStore | undefined;
     try {
-      const opened = await openLevel({ directory: view.directory, ...LEVEL }, { failed, room: async () => {} });
+      unlock = await takeLockUnchanged(lockOf(path));
+      const opened = await openLevel(
+        { directory: view.directory, mendsTables, ...LEVEL },
+        { failed, room: async () => {} },
+      );
       level = opened.store;
       if (opened.setAside !== undefined) logger.error({}, 'the key-value store cannot be read');
     } catch (error) {
-      view.remove();
+      await release();
       return levelRefusal(path, error as Error);
     }
     const opened = await openJournal(
@@ -54,11 +68,11 @@ export class UnchangedStore extends GroupStore {
     );
     if (!opened.ok) {
       await level.close();
-      view.remove();
+      await release();
       return opened;
     }
     const { journal, groups, lost } = opened.value;
-    const parts = { level, journal, remove: view.remove, isOffline: true };
+    const parts = { level, journal, release, isOffline: true };
     return succeeded(
       new UnchangedStore({ ...DataDirectory.read(path), id }, { ...parts, groups, lost, logger, failed }),
     );
@@ -78,6 +92,6 @@ export class UnchangedStore extends GroupStore {
   async close(): Promise<void> {
     await this.#parts.journal.close();
     await this.#parts.level.close();
-    this.#parts.remove();
+    await this.#parts.release();
   }
 }

@@ -1,9 +1,9 @@
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { syncDirectory, writeDurably } from '../files/durable-file.ts';
-import { checkReadable } from '../files/read-bytes.ts';
+import { checkReadable, withFile } from '../files/read-bytes.ts';
 import { ALL_CHECKPOINTS } from './keyspace.ts';
 import {
   isBadSector,
@@ -12,6 +12,7 @@ import {
   type LevelStoreDependencies,
   type LevelStoreOptions,
 } from './level-store.ts';
+import { mendedTable } from './level-table.ts';
 
 /**
  * Written into the store's directory by a node that could not read it. The next start sets the store aside, unless the reason
@@ -24,6 +25,8 @@ const TABLE_BYTES_MAX = 256 * 1024 * 1024;
 interface OpenLevelOptions extends LevelStoreOptions {
   /** The journal that the store belonged to is gone. */
   readonly isLeftover?: boolean;
+  /** Whether the malformed parts of tables are dropped, instead of the whole store. The caller must find out what is missing. */
+  readonly mendsTables?: boolean;
 }
 
 interface OpenedLevel {
@@ -48,6 +51,7 @@ export async function openLevel(
       ...deps,
       unreadable: reason => writeDurably(directory, UNREADABLE_FILE, utf8Encode(reason)),
     });
+  if (options.mendsTables) await mendTables(directory, open);
   const damage = options.isLeftover ? leftoverIn(directory) : damageInDirectory(directory);
   const opened = damage === undefined ? await tryOpen(directory, open) : failed(damage);
   if (opened.ok) return { store: opened.value, setAside: undefined };
@@ -58,6 +62,27 @@ export async function openLevel(
   syncDirectory(dirname(directory));
   const sentence = `the key-value store could not be read and was set aside as ${aside}; this node gets its data again from the other nodes: ${opened.error}`;
   return { store: await open(), setAside: sentence };
+}
+
+/** Replaces each malformed table, and keeps its former bytes beside it. In a view, that replaces only the link. */
+async function mendTables(directory: string, open: () => Promise<LevelStore>): Promise<void> {
+  if (!readdirSync(directory).includes('CURRENT')) return;
+  readFiles(directory, TABLE_BYTES_MAX);
+  const opened = await open().then(succeeded, failed<Error>);
+  if (!opened.ok && isUnreadable(opened.error)) return;
+  if (!opened.ok) throw opened.error;
+  const tables = opened.value.tables();
+  await opened.value.close();
+  for (const { name, size } of tables) {
+    // A compaction may have ended before the store was closed.
+    if (!existsSync(join(directory, name))) continue;
+    const table = withFile(join(directory, name), file => readFileSync(file));
+    const mended = mendedTable(table, size);
+    if (mended === undefined) continue;
+    writeDurably(directory, `${name}.damaged`, table);
+    writeDurably(directory, name, mended);
+  }
+  rmSync(join(directory, UNREADABLE_FILE), { force: true });
 }
 
 const leftoverIn = (directory: string): string | undefined =>

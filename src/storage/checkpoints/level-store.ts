@@ -45,7 +45,8 @@ const FREED_SHARE_MIN = 1 / 4;
 const COMPACTIONS_MAX = 3;
 
 /** Methods that `level` has in Node.js, but does not declare. */
-interface Compacting {
+interface ClassicLevel {
+  getProperty(name: string): string;
   approximateSize(from: Uint8Array, to: Uint8Array): Promise<number>;
   compactRange(from: Uint8Array, to: Uint8Array): Promise<void>;
 }
@@ -208,7 +209,7 @@ export class LevelStore implements KeyValueStore {
 
   /** By itself, LevelDB compacts only where much is written, and a deletion is small. A failed compaction fails the next write. */
   async compact({ from, to }: KeyRange, keptBytes: number): Promise<void> {
-    const level = this.#level as unknown as Compacting;
+    const level = this.#level as unknown as ClassicLevel;
     for (let i = 0; i < COMPACTIONS_MAX; i++) {
       const deadBytes = (await this.#read(() => level.approximateSize(from, to))) - keptBytes;
       if (deadBytes < Math.max(FREED_BYTES_MIN, keptBytes * FREED_SHARE_MIN)) return;
@@ -217,6 +218,15 @@ export class LevelStore implements KeyValueStore {
       await this.#read(() => level.compactRange(from, to));
       this.#longReads--;
     }
+  }
+
+  /** The files of the tables, with the sizes that they must have. */
+  tables(): { readonly name: string; readonly size: number }[] {
+    const list = (this.#level as unknown as ClassicLevel).getProperty('leveldb.sstables');
+    return [...list.matchAll(/^ (\d+):(\d+)\[/gm)].map(([, number, size]) => ({
+      name: `${number!.padStart(6, '0')}.ldb`,
+      size: Number(size),
+    }));
   }
 
   /** Reads a range once, and throws LevelDB's error if that fails. LevelDB does not check whether values are the written ones. */

@@ -2,7 +2,7 @@ import { accessSync, constants, mkdirSync, mkdtempSync, readdirSync, rmSync, sym
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 
-const LOCK_FILE = 'LOCK';
+export const LOCK_FILE = 'LOCK';
 
 /** LevelDB renames and deletes its files when it opens them, and writes new ones, but never changes an existing one. */
 export interface LevelView {
@@ -15,7 +15,10 @@ export interface LevelView {
  * they are. The link to the lock file also keeps this process out while a node uses them.
  */
 export function viewLevel(directory: string): LevelView {
-  const names = readdirSync(directory).filter(name => name !== LOCK_FILE || !isReadOnly(directory));
+  // `writeDurably` would write through a link to a temporary file that it has left.
+  const names = readdirSync(directory).filter(name =>
+    name === LOCK_FILE ? !isReadOnly(directory) : !name.endsWith('.new'),
+  );
   const folder = temporaryFolder(dirname(resolve(directory)));
   const view = join(folder, 'level');
   mkdirSync(view);

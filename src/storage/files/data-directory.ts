@@ -12,6 +12,7 @@ const SUPERSEDED_FILE = 'superseded';
 
 export const journalOf = (path: string): string => join(path, 'journal');
 export const levelOf = (path: string): string => join(path, 'level');
+export const lockOf = (path: string): string => join(path, 'lock');
 
 interface StoredDirectory {
   readonly id: string | undefined;
@@ -21,8 +22,7 @@ interface StoredDirectory {
 }
 
 /**
- * The layout of a node's data directory (docs/develop/data-layout.md): `directory-id`, `formation`, `journal/`, `level/`.
- * LevelDB's own lock on `level/` keeps a second process out.
+ * The layout of a node's data directory (docs/develop/data-layout.md): `directory-id`, `formation`, `journal/`, `level/`, `lock/`.
  */
 export class DataDirectory {
   readonly path: string;

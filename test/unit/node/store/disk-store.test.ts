@@ -7,6 +7,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  truncateSync,
   writeFileSync,
   writeSync,
 } from 'node:fs';
@@ -284,6 +285,57 @@ describe('the store of a node', () => {
     writeFileSync(file, flip(bytes, bytes.indexOf(payload), bytes.indexOf(payload) + 9));
     await open();
     expect(errors).toEqual([expect.stringMatching(/the journal is damaged: .*entry 3 is damaged/)]);
+  });
+
+  it('keeps its directory locked without the lock of the key-value store, and replaces damaged files of the lock', async () => {
+    const store = await open();
+    // With this file, an opening moves the key-value store before LevelDB asks for its lock.
+    writeFileSync(join(level(), 'unreadable'), 'Corruption');
+    expect(await tryOpen()).toMatchObject({ error: expect.stringContaining('in use by another process') });
+    expect(existsSync(`${level()}.damaged`)).toBe(false);
+    await close(store);
+    writeFileSync(join(directory, 'lock', 'CURRENT'), 'nothing');
+    await open();
+  });
+
+  it('receives a snapshot, and serves the reads of a backup, while its key-value store is opened again', async () => {
+    await fill();
+    const store = await open();
+    const manifests = new Set<string>();
+    const moved = [{ entry: 4, position: 8 }];
+    const countPages = async (from: DiskStore, generation: number): Promise<number> => {
+      let count = 0;
+      expect(await from.loadCheckpoint(GROUP, generation, () => count++)).toEqual(AT);
+      return count;
+    };
+    const read = async (): Promise<void> => {
+      while (manifests.size < 4) {
+        expect(await store.readStragglers(GROUP, moved)).toEqual([Uint8Array.of(1, 2, 3)]);
+        expect(await store.listStragglers(GROUP, { entry: 0, position: 0 }, 9)).toEqual(moved);
+      }
+    };
+    const writer = store.beginCheckpoint(GROUP, 1, AT);
+    let written = 0;
+    const page = () => ({ key: { space: 1, kind: 17, number: written++ }, bytes: Uint8Array.of(1) });
+    const receive = async (): Promise<void> => {
+      while (manifests.size < 4) {
+        // No opening begins during an iteration, so the file stays while it is enlarged.
+        await store.loadCheckpoint(GROUP, 0, ({ key }) => {
+          if (key.number > 0) return;
+          const manifest = filesLike(/^MANIFEST/)[0]!;
+          manifests.add(manifest);
+          truncateSync(join(level(), manifest), 5 * 1024 * 1024);
+        });
+        await writer.add([page()]);
+        await writer.add(Array.from({ length: 1_100 }, page));
+        expect(await countPages(store, 0)).toBe(PAGES);
+      }
+      await writer.finish();
+    };
+    await Promise.all([read(), read(), receive()]);
+    await close(store);
+    expect(await countPages(await open(), 1)).toBe(written);
+    expect({ errors, failures }).toEqual({ errors: [], failures: [] });
   });
 
   it('names what keeps LevelDB from its lock', async () => {
