@@ -41,7 +41,8 @@ export class Parameters {
   readonly #buckets: Map<string, Parameter>[] = Array.from({ length: BUCKETS }, () => new Map());
   readonly #policies = new Map<string, Map<string, Parameter>>();
   readonly #revisions = new Map<string, number>();
-  #count = 0;
+  /** Several services list all parameters after each change, so the list is kept in order. */
+  readonly #sorted: Parameter[] = [];
   #version = 0;
   #changes = 0;
 
@@ -72,7 +73,7 @@ export class Parameters {
   }
 
   get count(): number {
-    return this.#count;
+    return this.#sorted.length;
   }
 
   /** The parameter that makes a queue a job queue. */
@@ -92,12 +93,7 @@ export class Parameters {
 
   /** All parameters in ascending order of virtual host, component and name. Global ones come first. */
   list(): Parameter[] {
-    const compared = ({ vhost, component, name }: Parameter): string[] => [vhost ?? '', component, name];
-    return this.#buckets
-      .flatMap(parameters => [...parameters.values()])
-      .map(parameter => ({ parameter, keys: compared(parameter) }))
-      .sort((a, b) => compare(a.keys, b.keys))
-      .map(({ parameter }) => parameter);
+    return this.#sorted.slice();
   }
 
   /** The parameters of a bucket in ascending order of keys, which is the same on every replica. */
@@ -173,7 +169,7 @@ export class Parameters {
     for (const parameters of this.#buckets) parameters.clear();
     this.#policies.clear();
     this.#revisions.clear();
-    this.#count = 0;
+    this.#sorted.length = 0;
     this.#version++;
     this.#changes++;
   }
@@ -203,7 +199,7 @@ export class Parameters {
   }
 
   #checkRoom(key: ParameterKey): Result<void> | undefined {
-    if (this.#count >= PARAMETERS_MAX) return invalid(`there are ${PARAMETERS_MAX} parameters; no more can be added`);
+    if (this.count >= PARAMETERS_MAX) return invalid(`there are ${PARAMETERS_MAX} parameters; no more can be added`);
     if (!this.#isPolicy(key) || this.policiesOf(key.vhost!).length < POLICIES_OF_VHOST_MAX) return undefined;
     return invalid(`vhost '${key.vhost}' has ${POLICIES_OF_VHOST_MAX} policies; no more can be added`);
   }
@@ -217,16 +213,21 @@ export class Parameters {
   #add(parameter: Parameter): void {
     const key = parameterKey(parameter);
     const parameters = this.#buckets[parameterBucket(parameter)]!;
-    if (!parameters.has(key)) this.#count++;
+    this.#unlist(parameters.get(key));
+    this.#sorted.splice(placeIn(this.#sorted, parameter), 0, parameter);
     parameters.set(key, parameter);
     if (isPolicy(parameter)) getOrCreate(this.#policies, parameter.vhost!, () => new Map()).set(key, parameter);
   }
 
+  #unlist(stored: Parameter | undefined): void {
+    if (stored !== undefined) this.#sorted.splice(placeIn(this.#sorted, stored), 1);
+  }
+
   #remove(parameter: ParameterKey): void {
     this.#beforeChange(parameter);
+    this.#unlist(this.get(parameter));
     const key = parameterKey(parameter);
     this.#buckets[parameterBucket(parameter)]!.delete(key);
-    this.#count--;
     if (!isPolicy(parameter)) return;
     const policies = this.#policies.get(parameter.vhost!)!;
     policies.delete(key);
@@ -234,7 +235,18 @@ export class Parameters {
   }
 }
 
-function compare(a: readonly string[], b: readonly string[]): number {
-  const at = a.findIndex((text, i) => text !== b[i]);
-  return at < 0 ? 0 : a[at]! < b[at]! ? -1 : 1;
+/** The number of parameters that come before a key. */
+function placeIn(sorted: readonly Parameter[], key: ParameterKey): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(sorted[middle]!, key)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function isBefore(a: ParameterKey, b: ParameterKey): boolean {
+  if (a.vhost !== b.vhost) return a.vhost === undefined || (b.vhost !== undefined && a.vhost < b.vhost);
+  return a.component === b.component ? a.name < b.name : a.component < b.component;
 }

@@ -177,3 +177,15 @@ describe('the revision of a vhost', () => {
     expect(clear('p')).toMatchObject({ ok: false, error: { text: 'Parameter does not exist' } });
   });
 });
+
+it('lists and counts parameters in order, after each kind of change', () => {
+  const key = (name: string, vhost?: string, component = 'c') => ({ vhost, component, name });
+  const keys = [key('z'), key('z', 'a', 'b'), key('a', 'a'), key('b', 'a'), key('a', 'b')];
+  for (const [value, i] of [3, 4, 0, 2, 1, 3].entries())
+    parameters.apply({ kind: 'set-parameter', ...keys[i]!, value: String(value) });
+  parameters.apply({ kind: 'clear-parameter', ...keys[2]! });
+  expect(parameters.list().map(({ value }) => value)).toEqual(['2', '4', '5', '1']);
+  // The key of a global parameter has no component.
+  parameters.apply({ kind: 'clear-parameter', ...key('z', undefined, 'other') });
+  expect([parameters.count, parameters.list()[0]]).toMatchObject([3, keys[1]]);
+});
