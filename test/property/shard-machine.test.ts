@@ -1,5 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { digestOf } from '../../src/lib/digest.ts';
+import { TRACKED_ID } from '../../src/message/message-block.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../src/queue/commands/commands.ts';
 import { checkBatch } from '../../src/queue/commands/entry-codec.ts';
@@ -139,6 +141,33 @@ it('reports a history as cut by its limit, but not as cut when records were drop
   expect(historiesAfter(...dropped, { do: 'wait', ms: 5 }, entry(job, job))).toMatchObject([
     { messages: 1, isCut: true },
   ]);
+});
+
+it('drops lost results, and the lost notes of messages and dead letters, as the model does', () => {
+  const job = (id: string) => ({
+    do: 'enqueue',
+    slots: [0],
+    bytes: 0,
+    group: 0,
+    ids: [{ header: TRACKED_ID, digest: digestOf(id) }],
+  });
+  const notes = (note?: string) =>
+    [1, 2, 3].map(number => ({ do: 'note', slot: 0, consumer: 0, number, note, bytes: 0 }));
+  const runner = runAll([
+    entry(
+      { do: 'declare', slot: 0, track: { ms: 1e6, idsMax: 9 }, deadLetter: { exchange: 'failed' } },
+      ...['a', 'b', 'c'].map(job),
+    ),
+    entry({ do: 'consume', slot: 0, consumer: 0, priority: 0, prefetch: 0, through: 10, bytesThrough: 100_000 }),
+    entry(...notes('progress'), ...notes()),
+    entry({ do: 'settle', how: Settlement.discard, consumer: 0, ranges: [{ first: 3, count: 1 }], pauseMs: 0 }),
+  ]);
+  const bodyCount = (): number =>
+    [...runner.driver.machine.liveReferences(0, 99)].flatMap(({ entries }) => [...entries]).length;
+  expect(bodyCount()).toBe(9);
+  for (const every of [2, 1]) runner.run({ do: 'drop-lost', every });
+  runner.run({ do: 'restore' });
+  expect(bodyCount()).toBe(3);
 });
 
 describe('work in steps', () => {

@@ -160,6 +160,8 @@ export type Step =
   | { do: 'continue' }
   | { do: 'cut-histories'; back: number }
   | { do: 'drop-records'; slot: number; areResults: boolean; backMs: number }
+  /** In all queues, for each position or dead letter whose number is a multiple of `every`. */
+  | { do: 'drop-lost'; every: number }
   | { do: 'letters-done'; how: DeadLetterEnd; numbers: number[] }
   | { do: 'letters-aside'; way: number; numbers: number[] }
   | { do: 'delivered-late'; byMs: number }

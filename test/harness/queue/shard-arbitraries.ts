@@ -437,6 +437,7 @@ export const stepArb: fc.Arbitrary<Step> = fc.oneof(
       backMs: fc.nat({ max: 6 }),
     }),
   },
+  { weight: 1, arbitrary: fc.record({ do: fc.constant('drop-lost' as const), every: fc.integer({ min: 1, max: 3 }) }) },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('configure' as const), settings: declareArb }) },
   {
     weight: 3,

@@ -5,11 +5,12 @@ import { writeCommand, writeContinue } from '../../../src/queue/commands/command
 import type { ShardEffects } from '../../../src/queue/commands/effects.ts';
 import type { StepShares } from '../../../src/queue/commands/limits.ts';
 import { compareEffects, compareState } from '../../simulation/shards/model/compare.ts';
+import { messagesIn } from '../../simulation/shards/model/model-losses.ts';
 import type { ModelListener } from '../../simulation/shards/model/model-state.ts';
 import { ShardModel } from '../../simulation/shards/model/shard-model.ts';
 import { checkInvariants } from './invariants.ts';
 import { type BatchStep, HISTORY_SLOTS, nodeOf, Slots, type Step, writeOf } from './shard-actions.ts';
-import { enqueue, ShardDriver } from './shard-driver.ts';
+import { enqueue, ShardDriver, type Write } from './shard-driver.ts';
 import { pendingNameRemovals } from './shard-views.ts';
 
 const NOBODY_LISTENS: ModelListener = {
@@ -81,6 +82,17 @@ export class ShardRunner {
         return driver.lead(
           version < VERSIONS.v0_7_0 ? writeContinue : out => writeCommand(out, { kind: step.do, ...cut }),
         );
+      }
+      case 'drop-lost': {
+        const isLost = (number: number): boolean => number % step.every === 0;
+        const drops = [...this.model.queues].map(([queue, found]): Write => {
+          const positions = messagesIn(found)
+            .map(({ place }) => place)
+            .filter(isLost);
+          const letters = [...(this.model.letters.boxes.get(queue)?.letters.keys() ?? [])].filter(isLost);
+          return out => writeCommand(out, { kind: step.do, queue, positions, letters });
+        });
+        return driver.lead(writeContinue, ...(driver.machine.version < VERSIONS.v0_8_0 ? [] : drops));
       }
       case 'wait':
         driver.waitedMs += step.ms;

@@ -287,6 +287,8 @@ function livingIn(model: ShardModel): [number, number][] {
   const add = (entry: number, bytes: number): void => void living.set(entry, (living.get(entry) ?? 0) + bytes);
   const large = new Set<object>();
   const addMessage = ({ pieces, shares, bytes, isAssembled, notes, row }: ModelMessage): void => {
+    // A gap in a stream has no body.
+    if (bytes === 0) return;
     if (row?.body !== undefined) {
       if (!large.has(row)) add(row.body.entry, row.body.length);
       large.add(row);

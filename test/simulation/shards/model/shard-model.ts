@@ -31,6 +31,7 @@ import { isMarked, mayBeTried, probeDelivered, probeFor } from './model-circuits
 import type { ModelDeadLetters } from './model-dead-letters.ts';
 import { countFor, wakeDue } from './model-delays.ts';
 import { named } from './model-histories.ts';
+import { dropLost } from './model-losses.ts';
 import { ModelMembers } from './model-members.ts';
 import { available, postpone } from './model-message-groups.ts';
 import { addNote } from './model-notes.ts';
@@ -535,6 +536,8 @@ export class ShardModel {
       openBundle(stream, command);
     } else if (command.kind === 'drop-records') {
       this.#all.endings.dropRecords(command);
+    } else if (command.kind === 'drop-lost') {
+      dropLost(this.#all, command);
     } else if (command.kind === 'set-version') {
       this.#all.raiseVersion(command.version);
     } else if (command.kind === 'ensure-queue') {

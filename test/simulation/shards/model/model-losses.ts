@@ -1,0 +1,34 @@
+import type { CommandOf } from '../../../../src/queue/commands/command-table.ts';
+import { isHistory } from '../../../../src/queue/commands/histories.ts';
+import type { ModelQueues } from './model-queues.ts';
+import type { ModelMessage, ModelQueue } from './model-state.ts';
+import { isStream } from './model-streams.ts';
+
+export const messagesIn = ({ ready, suspects, delayed, consumers }: ModelQueue): ModelMessage[] => [
+  ...ready,
+  ...suspects,
+  ...delayed,
+  ...consumers.flatMap(({ held }) => [...held.values()]),
+];
+
+/** A recovery gives up unreadable bodies: a stream without bundles keeps a gap, a result is deleted, and other messages lose their notes. */
+export function dropLost(
+  { all, counters, deadLetters }: ModelQueues,
+  { queue: id, positions, letters }: CommandOf<'drop-lost'>,
+): void {
+  for (const [number, { message }] of deadLetters.boxes.get(id)?.letters ?? [])
+    if (letters.includes(number)) message.notes = {};
+  const queue = all.get(id);
+  if (queue === undefined) return;
+  for (const message of messagesIn(queue).filter(({ place }) => positions.includes(place))) {
+    const at = queue.ready.indexOf(message);
+    if (isStream(queue)) queue.ready[at] = { ...message, bytes: 0, uncounted: 0 };
+    else if (!isHistory(id)) message.notes = {};
+    else {
+      queue.ready.splice(at, 1);
+      queue.totals.purged++;
+      counters.ready--;
+      counters.purged++;
+    }
+  }
+}
