@@ -38,9 +38,9 @@ export const LOAD: readonly Row[] = [
   {
     name: 'limits',
     shows:
-      'a node with 2 GiB at each number of objects that the manual allows: the status, the metrics and a restart work, and one more is refused',
+      'a node with 2 GiB at each count that the manual allows for a cluster, a queue or a connection: the status, the metrics and a restart work, and one more meets the limit',
     paths:
-      'src/broker/access/access-control.ts src/broker/policies/parameters.ts src/admin/parameters src/admin/diagnostics src/service-definitions/schedule',
+      'src/broker/access/access-control.ts src/broker/policies/parameters.ts src/admin/parameters src/admin/diagnostics src/service-definitions/schedule src/queue/commands/limits.ts src/protocols/*/limits.ts',
     short: [program('limits --kinds policies')],
     full: [program('limits'), program('limits --kinds schedules --mib 512')],
   },

@@ -1,7 +1,7 @@
 import type { Clock } from '../../lib/clock.ts';
 
 /** The maximum number of requests that wait on one node. Others are refused at once. */
-const WAITING_MAX = 10_000;
+export const WAITING_MAX = 10_000;
 /** Clients with many waits ask again if they get no place. They have at most a share each, and together leave room for single requests. */
 const SHARE = 6_000;
 const ALL_SHARES = 9_000;
