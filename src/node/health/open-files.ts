@@ -36,7 +36,7 @@ const CLIENT_SHARE_MIN = 1 / 8;
 /** With fewer files, Node.js cannot load the program, and reports missing modules. */
 const FILES_MIN = 96;
 /** The number of open files after the store was opened, for systems that do not report it. */
-const COUNT_USUAL = 36;
+const COUNT_USUAL = 40;
 const WHERE = 'systemd: LimitNOFILE, Docker: --ulimit nofile';
 
 export interface ConnectionPlan {

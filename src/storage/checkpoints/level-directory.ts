@@ -64,7 +64,7 @@ export async function openLevel(
   return { store: await open(), setAside: sentence };
 }
 
-/** Replaces each malformed table, and keeps its former bytes beside it. In a view, that replaces only the link. */
+/** Replaces each malformed table, and keeps a copy of its former bytes. In a view, that replaces only the link. */
 async function mendTables(directory: string, open: () => Promise<LevelStore>): Promise<void> {
   if (!readdirSync(directory).includes('CURRENT')) return;
   readFiles(directory, TABLE_BYTES_MAX);
