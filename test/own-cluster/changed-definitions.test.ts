@@ -254,6 +254,7 @@ it('keeps a paused schedule paused when its entry changes', async () => {
   const changed = { value: { cron: '0 4 * * *' } };
   expect(await http().get('/api/parameters/schedule')).toMatchObject([changed, changed]);
   expect(await http().get('/api/schedules')).toMatchObject([{ state: 'active' }, { state: 'paused' }]);
+  expect(await http().get('/api/schedules?paused=true')).toMatchObject([{ state: 'paused' }]);
 });
 
 it('does not begin a migration again from a file that was exported during it', async () => {

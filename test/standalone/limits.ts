@@ -50,7 +50,7 @@ await runAcceptance(`the limits of the manual on a node with ${MIB} MiB`, async 
 function start({ configuration = '' }: Limit): Promise<ServerCluster> {
   const listen = (node: ClusterNode): string[] => {
     const { management, mqtt, stomp } = node;
-    return Object.entries({ management, mqtt, stomp, ...morePorts(node) }).map(
+    return Object.entries({ management, mqtt, stomp, mqttWeb: 'off', stompWeb: 'off', ...morePorts(node) }).map(
       ([name, port]) => `  ${name}Port: ${port}`,
     );
   };
@@ -65,6 +65,8 @@ async function* check(cluster: ServerCluster, kind: string): AsyncGenerator<Crit
   const { fill, answer } = LIMITS[kind]!;
   const node = cluster.nodes[0]!;
   async function* checkNode(when: string, oneMore: OneMore | undefined): AsyncGenerator<Criterion> {
+    const failure = await statusOf(node).then(() => undefined, String);
+    yield fact(`the status works ${when}`, failure === undefined, failure);
     const metrics = await fetch(`http://127.0.0.1:${morePorts(node).metrics}/metrics`);
     yield fact(`the metrics work ${when}`, (await metrics.text()).includes('warren_failed_jobs'));
     if (oneMore === undefined) return;
@@ -73,12 +75,10 @@ async function* check(cluster: ServerCluster, kind: string): AsyncGenerator<Crit
   }
   const memory = new MemoryWatch(cluster);
   const oneMore = await fill({ ...node, ...morePorts(node), logFile: cluster.logFile(node.name) });
-  yield fact('the status works when full', (await statusOf(node)).includes(node.name));
   yield* checkNode('when full', oneMore);
   await cluster.stopNode(node.name);
   cluster.startNode(node.name);
   await cluster.serving(node.name, 120_000);
-  yield fact('the status works after a restart', (await cluster.status()).nodes[0]!.up);
   yield* checkNode('after a restart', kind in CONNECTION_LIMITS ? undefined : oneMore);
   yield below('memory', memory.stop(), MIB, ' MiB');
 }

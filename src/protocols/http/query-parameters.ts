@@ -23,6 +23,7 @@ const COUNTED: QueryParameters = { counted: ['boolean', 'Whether the answer has 
 const AFTER: QueryParameters = { after: ['string', 'The value of `next` in the previous answer.'] };
 const COUNT: QueryParameters = { count: ['integer', 'The maximum number of rows in the answer.'] };
 const ALL: QueryParameters = { all: ['boolean', 'Whether all are deleted, instead of those that the body names.'] };
+const PAUSED: QueryParameters = { paused: ['boolean', 'Whether schedules that run are left out.'] };
 const IMPORT: QueryParameters = { results: ['boolean', 'Whether the answer has counts and warnings.'] };
 
 /** The parameters other than `PAGING`, by the keys of `Answers`. */
@@ -49,6 +50,8 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'GET warren/queues/:vhost/:queue/failures': AFTER,
   'GET warren/queues/:vhost/:queue/groups': COUNT,
   'GET warren/delays/:vhost/:exchange': AFTER,
+  'GET schedules': PAUSED,
+  'GET schedules/:vhost': PAUSED,
   'GET warren/audit': { before: ['integer', 'The value of `next` in the previous answer.'], ...COUNT },
   'DELETE warren/delays/:vhost/:exchange': ALL,
   'DELETE warren/dead-letters/:vhost': ALL,
