@@ -102,6 +102,7 @@ export class DiskStore extends GroupStore {
         { failed, room: isRetry => room.available(isRetry) },
       );
       if (opened.setAside !== undefined) logger.error({}, opened.setAside);
+      for (const name of opened.mended) logger.error({}, `level/${name} was damaged; a copy is in ${name}.damaged`);
       level = opened.store;
     } catch (error) {
       room.close();

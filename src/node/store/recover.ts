@@ -7,6 +7,7 @@ import { type Clock, SystemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Failure, failed, type Result, succeeded } from '../../lib/result.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
+import { acceptMended } from '../../storage/checkpoints/level-directory.ts';
 import { isReadOnly } from '../../storage/checkpoints/level-view.ts';
 import { DataDirectory, journalOf, levelOf } from '../../storage/files/data-directory.ts';
 import { watchChanges } from '../../storage/files/directory-changes.ts';
@@ -138,7 +139,10 @@ export async function recoverCluster(
     const survivor = await inspectSurvivor(store, store.recovered, { checksAll: true });
     if (!survivor.ok) return failed(`${survivor.error}; use the data directory of another node`);
     const ends = await lastEntries(store);
-    if (mode.isForReal) await becomeSoleVoter(newCluster(ends, clock), survivor.value, store, mode);
+    if (mode.isForReal) {
+      await becomeSoleVoter(newCluster(ends, clock), survivor.value, store, mode);
+      acceptMended(levelOf(config.dataDir));
+    }
     return succeeded({ node: config.nodeName, ...described(survivor.value, ends) });
   });
   if (!done.ok) return done;

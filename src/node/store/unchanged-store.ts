@@ -55,6 +55,7 @@ export class UnchangedStore extends GroupStore {
         { directory: view.directory, mendsTables, ...LEVEL },
         { failed, room: async () => {} },
       );
+      for (const name of opened.mended) logger.error({}, `level/${name} is damaged`);
       level = opened.store;
       if (opened.setAside !== undefined) logger.error({}, 'the key-value store cannot be read');
     } catch (error) {

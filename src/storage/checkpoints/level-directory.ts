@@ -25,7 +25,7 @@ const TABLE_BYTES_MAX = 256 * 1024 * 1024;
 interface OpenLevelOptions extends LevelStoreOptions {
   /** The journal that the store belonged to is gone. */
   readonly isLeftover?: boolean;
-  /** Whether the malformed parts of tables are dropped, instead of the whole store. The caller must find out what is missing. */
+  /** Whether the malformed parts of tables are dropped, instead of the whole store. The caller must find out what is missing, and then call `acceptMended`. */
   readonly mendsTables?: boolean;
 }
 
@@ -33,6 +33,8 @@ interface OpenedLevel {
   readonly store: LevelStore;
   /** If the existing store could not be read: what has happened to it, in one sentence. */
   readonly setAside: string | undefined;
+  /** The files of the tables that were damaged. */
+  readonly mended: readonly string[];
 }
 
 /**
@@ -51,47 +53,59 @@ export async function openLevel(
       ...deps,
       unreadable: reason => writeDurably(directory, UNREADABLE_FILE, utf8Encode(reason)),
     });
-  if (options.mendsTables) await mendTables(directory, open);
-  const damage = options.isLeftover ? leftoverIn(directory) : damageInDirectory(directory);
+  const mended = options.mendsTables ? await mendTables(directory, open) : [];
+  const damage = options.isLeftover ? leftoverIn(directory) : damageInDirectory(options);
   const opened = damage === undefined ? await tryOpen(directory, open) : failed(damage);
-  if (opened.ok) return { store: opened.value, setAside: undefined };
+  if (opened.ok) return { store: opened.value, setAside: undefined, mended };
   const aside = `${directory}.damaged`;
   rmSync(aside, { recursive: true, force: true });
   renameSync(directory, aside);
   mkdirSync(directory);
   syncDirectory(dirname(directory));
   const sentence = `the key-value store could not be read and was set aside as ${aside}; this node gets its data again from the other nodes: ${opened.error}`;
-  return { store: await open(), setAside: sentence };
+  return { store: await open(), setAside: sentence, mended };
 }
 
 /** Replaces each malformed table, and keeps a copy of its former bytes. In a view, that replaces only the link. */
-async function mendTables(directory: string, open: () => Promise<LevelStore>): Promise<void> {
-  if (!readdirSync(directory).includes('CURRENT')) return;
+async function mendTables(directory: string, open: () => Promise<LevelStore>): Promise<string[]> {
+  if (!readdirSync(directory).includes('CURRENT')) return [];
   readFiles(directory, TABLE_BYTES_MAX);
   const opened = await open().then(succeeded, failed<Error>);
-  if (!opened.ok && isUnreadable(opened.error)) return;
+  if (!opened.ok && isUnreadable(opened.error)) return [];
   if (!opened.ok) throw opened.error;
   const tables = opened.value.tables();
   await opened.value.close();
+  const names: string[] = [];
   for (const { name, size } of tables) {
     // A compaction may have ended before the store was closed.
     if (!existsSync(join(directory, name))) continue;
     const table = withFile(join(directory, name), file => readFileSync(file));
     const mended = mendedTable(table, size);
     if (mended === undefined) continue;
-    writeDurably(directory, `${name}.damaged`, table);
+    names.push(name);
+    writeDurably(directory, UNREADABLE_FILE, utf8Encode(`${name} was damaged, and the recovery was not finished`));
+    if (!existsSync(join(directory, `${name}.damaged`))) writeDurably(directory, `${name}.damaged`, table);
     writeDurably(directory, name, mended);
   }
+  return names;
+}
+
+/** Lets a node use a mended store, once nothing refers to the values that it has lost. */
+export function acceptMended(directory: string): void {
   rmSync(join(directory, UNREADABLE_FILE), { force: true });
+  syncDirectory(directory);
 }
 
 const leftoverIn = (directory: string): string | undefined =>
   readdirSync(directory).length === 0 ? undefined : 'the journal is missing';
 
 /** Finds damage without LevelDB, which treats a directory without the file CURRENT as an empty one. */
-function damageInDirectory(directory: string): string | undefined {
+function damageInDirectory({ directory, mendsTables }: OpenLevelOptions): string | undefined {
   const names = readdirSync(directory);
-  const noted = names.includes(UNREADABLE_FILE) ? readFileSync(join(directory, UNREADABLE_FILE), 'utf8') : undefined;
+  const noted =
+    !mendsTables && names.includes(UNREADABLE_FILE)
+      ? readFileSync(join(directory, UNREADABLE_FILE), 'utf8')
+      : undefined;
   readFiles(directory, noted === undefined ? TABLE_BYTES_MAX : Number.POSITIVE_INFINITY);
   if (noted !== undefined && !isBadSector({ message: noted })) return noted;
   if (noted !== undefined) rmSync(join(directory, UNREADABLE_FILE));

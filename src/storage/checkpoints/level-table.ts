@@ -1,7 +1,7 @@
 /**
  * LevelDB refuses all writes once a compaction has met a malformed block, and a key out of order hides the keys behind it. Its own
  * repair keeps such keys, and rewrites the whole store. So a recovery fills these blocks with zeros, which LevelDB reads as an empty
- * block: it checks no checksums. Damaged values stay, because each has its own checksum (R16).
+ * block: it checks no checksums. Damaged values stay, because each has its own checksum (R16). A damaged index is built again.
  *
  * The format is that of LevelDB's `table/format.cc` and `table/block.cc`, without compression: data blocks, an index block with an upper
  * bound and an address for each of them, and a footer with the address of the index.
@@ -20,7 +20,7 @@ type BlockEntry = readonly [key: Buffer, value: Buffer];
 /** Returns the table without its malformed parts, or undefined if it has none. `size`: that which LevelDB expects. */
 export function mendedTable(table: Buffer, size: number): Buffer | undefined {
   const blocks = table.length >= size ? dataBlocks(table.subarray(0, size)) : undefined;
-  if (blocks === undefined) return emptyTable(size);
+  if (blocks === undefined) return withNewIndex(table, size);
   let mended: Buffer | undefined;
   let start = 0;
   for (const [i, [bound, block]] of blocks.entries()) {
@@ -37,21 +37,61 @@ export function mendedTable(table: Buffer, size: number): Buffer | undefined {
 const isSorted = (keys: readonly Buffer[]): boolean =>
   keys.every((key, i) => i === 0 || keys[i - 1]!.compare(key) <= 0);
 
-/** Both addresses in the footer are those of an empty block: 4 bytes at the start. */
-function emptyTable(size: number): Buffer {
-  const table = Buffer.alloc(size);
-  table.set([0, 4, 0, 4], size - FOOTER_BYTES);
-  table.set(MAGIC, size - MAGIC.length);
-  return table;
+/** Keeps the data blocks up to the first damaged one. The new index also takes the room of the filters, which are optional. */
+function withNewIndex(table: Buffer, size: number): Buffer {
+  const rows: number[] = [];
+  let start = 0;
+  for (;;) {
+    const length = intactLength(table.subarray(start));
+    const last = entriesOf(table.subarray(start, start + length))?.at(-1)?.[0];
+    if (last === undefined) break;
+    // A key can have versions in two blocks. With the lowest tag, a search finds the first of them, which has the newest.
+    const key = [...last, ...Buffer.alloc(TAG_BYTES)];
+    const address = varints(start, length - TRAILER_BYTES);
+    const row = [...varints(0, key.length, address.length), ...key, ...address];
+    if (start + length + rows.length + row.length + 8 + TRAILER_BYTES + FOOTER_BYTES > size) break;
+    rows.push(...row);
+    start += length;
+  }
+  // One restart point at 0, the number of restart points, and no compression.
+  const index = Buffer.from([...rows, 0, 0, 0, 0, Number(rows.length > 0), 0, 0, 0, 0]);
+  const mended = Buffer.concat([table.subarray(0, start), index], size);
+  mended.writeUInt32LE(masked(index.reduce(crcStep, -1)), start + index.length);
+  // The index also stands for the list of filters, of which it names none.
+  mended.set(varints(start, index.length - 1, start, index.length - 1), size - FOOTER_BYTES);
+  mended.set(MAGIC, size - MAGIC.length);
+  return mended;
 }
 
-/** The upper bound and the bytes of each data block. Undefined: the footer or the index is malformed. */
+const varints = (...values: number[]): number[] =>
+  values.flatMap(value => (value < 0x80 ? value : [(value & 0x7f) | 0x80, ...varints(value >>> 7)]));
+
+/** CRC-32C, and the form in which LevelDB stores it (`util/crc32c.h`). */
+const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte;
+  for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
+  return crc;
+});
+const crcStep = (crc: number, byte: number): number => CRC_TABLE[(crc ^ byte) & 0xff]! ^ (crc >>> 8);
+const masked = (crc: number): number => (((~crc >>> 15) | (~crc << 17)) + 0xa282ead8) >>> 0;
+
+/** Finds the end of the first block by its checksum. 0: it is damaged. */
+function intactLength(bytes: Buffer): number {
+  for (let at = 0, crc = -1; at + TRAILER_BYTES <= bytes.length; at++) {
+    crc = crcStep(crc, bytes[at]!);
+    if (bytes[at] === 0 && masked(crc) === bytes.readUInt32LE(at + 1)) return at + TRAILER_BYTES;
+  }
+  return 0;
+}
+
+/** The upper bound and the bytes of each data block. Undefined: the footer or the index is damaged. */
 function dataBlocks(table: Buffer): BlockEntry[] | undefined {
   if (!table.subarray(-MAGIC.length).equals(MAGIC)) return undefined;
   const footer = new Varints(table.subarray(-FOOTER_BYTES));
   const [filters, indexAt] = [footer.address(), footer.address()];
   if (Math.max(filters.end, indexAt.end) > table.length) return undefined;
-  const index = entriesOf(table.subarray(indexAt.start, indexAt.end));
+  const indexBlock = table.subarray(indexAt.start, indexAt.end);
+  const index = intactLength(indexBlock) === indexBlock.length ? entriesOf(indexBlock) : undefined;
   if (index === undefined) return undefined;
   const blocks: BlockEntry[] = [];
   let next = 0;

@@ -1,11 +1,12 @@
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { groupId } from '../../../src/lib/ids.ts';
 import { stragglerKey } from '../../../src/storage/checkpoints/keyspace.ts';
-import { openLevel } from '../../../src/storage/checkpoints/level-directory.ts';
+import { acceptMended, openLevel } from '../../../src/storage/checkpoints/level-directory.ts';
 import type { LevelStore } from '../../../src/storage/checkpoints/level-store.ts';
+import { mendedTable } from '../../../src/storage/checkpoints/level-table.ts';
 import { viewLevel } from '../../../src/storage/checkpoints/level-view.ts';
 
 const KEYS = Array.from({ length: 600 }, (_, i) => stragglerKey(groupId(1), i, 8));
@@ -56,22 +57,29 @@ it.each<[string, number, (table: Buffer) => Buffer]>([
   ['a key out of order', 4, inBlock(2, 1, 0x40)],
   ['a key of no type', 4, inBlock(15, 1, 9)],
   ['a wrong restart point', 4, inBlock(-17, 1, 9)],
-  ['a damaged index', 600, table => table.fill(0xff, table.length - 2_000, table.length - 1_900)],
-  ['no end', 600, table => table.subarray(0, 9_000)],
+  ['a damaged index', 0, table => table.fill(0xff, table.length - 2_000, table.length - 1_900)],
+  ['a damaged footer', 0, table => table.fill(0, table.length - 1)],
+  ['no start', 600, table => table.fill(0)],
+  ['no end', 596, table => table.subarray(0, 6_000)],
 ])('a mended table with %s lacks %d keys, as its view has shown, and can be compacted', async (name, count, damage) => {
   const directory = join(folder, name);
   cpSync(intact, directory, { recursive: true });
   const file = join(directory, readdirSync(directory).find(one => one.endsWith('.ldb'))!);
+  const size = readFileSync(file).length;
+  const isKept = ['no damage', 'a damaged value'].includes(name);
   const damaged = damage(readFileSync(file));
   writeFileSync(file, damaged);
-  writeFileSync(join(directory, 'unreadable'), 'Corruption: bad block type');
+  if (isKept) writeFileSync(join(directory, 'unreadable'), 'Corruption: bad block type');
 
   const view = viewLevel(directory);
   const shown = await lostIn(await open(view.directory, true)).finally(view.remove);
   expect(shown).toHaveLength(count);
   expect(readFileSync(file).equals(damaged)).toBe(true);
   expect(await lostIn(await open(directory, true))).toEqual(shown);
-  expect(readFileSync(count > 0 ? `${file}.damaged` : file).equals(damaged)).toBe(true);
+  expect(readFileSync(isKept ? file : `${file}.damaged`).equals(damaged)).toBe(true);
+  expect(mendedTable(readFileSync(file), size)).toBeUndefined();
+  expect(existsSync(join(directory, 'unreadable'))).toBe(true);
+  acceptMended(directory);
 
   const store = await open(directory);
   expect(await store.keys(ALL, 1_000)).toHaveLength(KEYS.length - count);
