@@ -31,6 +31,11 @@ class Returned(Scene):
             with self.assertRaisesRegex(warren_celery.WarrenError, "the card has expired"):
                 failed.get(timeout=LIMIT_SECONDS)
 
+    def test_late_states_do_not_replace_the_end_of_a_task(self):
+        self.open()
+        self.work()
+        self.check_late_states()
+
     def test_an_expired_task_does_not_end_a_worker_whose_backend_refuses_it(self):
         self.open()
         self.work(result_backend=f"warren_celery:Results+http://nobody:x@127.0.0.1:{CLUSTER['amqp'][0] + 10_000}")

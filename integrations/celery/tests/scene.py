@@ -5,7 +5,7 @@ import unittest
 from contextlib import ExitStack
 
 from cluster import DEDUPLICATION, Vhost, until, worker
-from shop import make_app
+from shop import lines, make_app
 
 
 class Scene(unittest.TestCase):
@@ -33,3 +33,16 @@ class Scene(unittest.TestCase):
     def dead_letters(self):
         with self.app.connection() as connection:
             return connection.default_channel.queue_declare("failed", passive=True).message_count
+
+    def check_late_states(self):
+        """Neither `RETRY` nor `REVOKED` replaces the end of a task, but its next run does."""
+        backend = self.app.backend
+        for fails, text in (True, "division by zero"), (False, "has succeeded"):
+            file = f"{self.file}-{fails}"
+            task_id = self.s("overtaken", file, fails).delay().id
+            until("both ends", lambda file=file: len(lines(file)) == 2)
+            self.assertIn(text, str(backend.get_result(task_id)))
+        backend.mark_as_revoked(task_id)
+        self.assertEqual(backend.get_state(task_id), "FAILURE")
+        self.s("add", 1, 2).apply_async(task_id=task_id, message_id="again")
+        until("the new result", lambda: backend.get_result(task_id) == 3)

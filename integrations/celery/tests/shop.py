@@ -64,6 +64,20 @@ def make_app(settings):
         self.update_state(state="PROGRESS", meta=object())
         return object()
 
+    def note_end(_task, _error, _id, args, *_):
+        note(args[0], "ended")
+
+    @task(bind=True, on_retry=note_end, after_return=lambda task, _state, *more: note_end(task, *more))
+    def overtaken(self, file, fails):
+        """The first attempt ends after the second. Each notes its end."""
+        if self.request.retries:
+            return 1 / 0 if fails else object()
+        try:
+            self.retry(exc=OSError("the bank is down"), countdown=0)
+        finally:
+            while not lines(file):
+                time.sleep(0.02)
+
     @task(base=Careless)
     def careless():
         return "paid"

@@ -28,6 +28,9 @@ class WithRedis(Scene):
             result.get(timeout=LIMIT_SECONDS)
         self.assertEqual(self.end_of(result), ("done", None))
 
+    def test_late_states_do_not_replace_the_end_of_a_task(self):
+        self.check_late_states()
+
     def test_the_cancelled_retry_of_a_running_task_fails_its_chord(self):
         result = chord(
             [self.s("report", self.file, True).set(task_id="running"), self.s("now")], self.s("total")

@@ -160,7 +160,8 @@ export class Course {
       if ((found?.state === 'done' || result === 'SUCCESS') && !this.#hasRun(id)) this.#broken('done', said);
       if (found?.state === 'failed' && this.#world.bank.runs.hasSucceeded(id))
         this.#broken('returned', `${said}: ${found.reason}`);
-      const results = found?.state === 'done' ? this.#resultsOfDone(id) : ['SUCCESS', 'FAILURE', 'REVOKED'];
+      const ofDone = this.#isStorable(id) ? 'SUCCESS' : 'FAILURE';
+      const results = found?.state === 'done' ? [ofDone] : ['SUCCESS', 'FAILURE', 'REVOKED'];
       if (isConfirmed && result !== undefined && !results.includes(result)) this.#broken('end', said);
     }
     this.#checkCancellation();
@@ -176,18 +177,6 @@ export class Course {
       this.#broken('failed', `the workflow is ${JSON.stringify(jobs)}`);
     // This ends the poll of a broken chord.
     if (missing.length > 0) await operator.states(this.#id, 'DELETE');
-  }
-
-  /** Celery stores `RETRY` after it has published the retry, and `REVOKED` also for a task that has ended. Only a success withstands them. */
-  #resultsOfDone(id: string): string[] {
-    if (this.#isStorable(id)) return ['SUCCESS'];
-    const { retries, revokes } = this.order;
-    const isRevoked = revokes && this.#deliveredMax !== undefined;
-    return [
-      'FAILURE',
-      ...(retries.some(one => 'seconds' in one && one.seconds === 0) ? ['RETRY'] : []),
-      ...(isRevoked ? ['REVOKED'] : []),
-    ];
   }
 
   async #accountedFor(id: string): Promise<State | undefined> {

@@ -24,6 +24,8 @@ State = dict[str, Any]
 # The keys in a stored failure. The first has the times at which its attempts began; None stands for a waiting message.
 ATTEMPTS = "warren_attempts"
 CAUSES = "warren_causes"
+# A failure that takes the place of a task's value begins with these words.
+SUCCEEDED = "The task has succeeded, but"
 
 _causes: ContextVar[tuple[str, ...]] = ContextVar("causes", default=())
 

@@ -28,15 +28,15 @@ class Store:
         self._api = api
         self._queue = queue
 
-    def write(self, key: str, payload: bytes, content_type: str, is_final: bool = False) -> None:
-        """Has no effect if the key has a final result."""
+    def write(self, key: str, payload: bytes, content_type: str, is_final: bool = False) -> bool:
+        """Has no effect, and returns false, if the key has a final result."""
         body = {
             "payload": b64encode(payload).decode(),
             "payload_encoding": "base64",
             "content_type": content_type,
             "final": is_final,
         }
-        self._ask("PUT", self._path(key), body)
+        return self._ask("PUT", self._path(key), body) is None
 
     def delete(self, key: str) -> None:
         self._ask("DELETE", self._path(key))
