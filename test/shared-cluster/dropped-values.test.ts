@@ -90,12 +90,14 @@ it.concurrent.for(['100 kB', 'cyclic', 'BigInt', 'Map', 'Response'] as const)(
   },
 );
 
-it('drops an oversized result that comes over AMQP or plain gRPC, and ends its job', async () => {
+it('drops oversized progress and results of AMQP or plain gRPC, and ends their jobs', async () => {
   const jobs = await warren.jobs('raw', QUICK);
   const handles = [await jobs.publish(1), await jobs.publish(2)];
   const body = Buffer.alloc(65_537);
   const channel = await (await cluster.connect('guest')).createConfirmChannel();
   const message = (await channel.get('raw')) || expect.unreachable();
+  channel.sendToQueue(`amq.progress.${message.fields.deliveryTag}`, body.subarray(0, 4_097));
+  await expect(channel.waitForConfirms()).rejects.toThrow('nacked');
   channel.sendToQueue(`amq.result.${message.fields.deliveryTag}`, body);
   await channel.waitForConfirms();
   channel.ack(message);
@@ -107,6 +109,7 @@ it('drops an oversized result that comes over AMQP or plain gRPC, and ends its j
   });
   stream.send({ request: { case: 'open', value: { queue: 'raw', window: 1 } } });
   await stream.until(() => stream.responses.length >= 2);
+  stream.send({ request: { case: 'progress', value: { number: 1n, progress: 'x'.repeat(4_097) } } });
   stream.send({ request: { case: 'settle', value: { first: 1n, last: 1n, result: { body } } } });
   const reason = 'the result is dropped: it has 65537 bytes; at most 65536';
   for (const handle of handles)

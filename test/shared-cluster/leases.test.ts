@@ -126,7 +126,7 @@ it.concurrent('accepts a handler that returns after the abort, and counts no fai
   context.expect(errors).not.toContain('JOB_FAILED');
 });
 
-it.concurrent('refuses a wrong, foreign or oversized renewal, and changes nothing', async ({
+it.concurrent('refuses a wrong or foreign renewal, and drops oversized values', async ({
   expect,
   onTestFinished,
 }) => {
@@ -166,18 +166,19 @@ it.concurrent('refuses a wrong, foreign or oversized renewal, and changes nothin
       { settles: Array(1_001).fill(ack) },
       { progresses: [{ number: 1n, percent: 101 }] },
     ],
-    TOO_LARGE: [
-      { progresses: [{ number: 1n, progress: 'x'.repeat(4_097) }] },
-      { settles: [{ ...ack, result: { body: new Uint8Array(65_537) } }] },
-    ],
   };
   for (const [reason, changes] of Object.entries(wrong))
     expect(await Promise.all(changes.map(change => reasonOf(change)))).toEqual(changes.map(() => reason));
   expect(await reasonOf({}, other)).toBe('NO_LEASE');
   expect([(await handle.status()).state, await leasesOf('guarded'), stream.error]).toEqual(['running', [], undefined]);
 
-  expect([await reasonOf({}), await reasonOf({})]).toEqual(['accepted', 'NO_LEASE']);
-  expect((await handle.status()).state).toBe('done');
+  const oversized = {
+    progresses: [4_097, 4_096].map(length => ({ number: 1n, progress: 'x'.repeat(length) })),
+    settles: [{ ...ack, result: { body: new Uint8Array(65_537) } }],
+  };
+  expect(await client.call('renewLease', { ...good, ...oversized })).toMatchObject({ stored: [false, true] });
+  expect(await reasonOf({})).toBe('NO_LEASE');
+  expect(await handle.status()).toMatchObject({ state: 'done', reason: expect.stringContaining('65537 bytes') });
   expect((await stream.failure()).details).toContain('the lease was renewed');
 });
 

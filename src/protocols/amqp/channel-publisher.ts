@@ -1,4 +1,4 @@
-import type { PublishResult } from '../../broker/port/broker.ts';
+import { NOTES_BYTES_MAX, type PublishResult } from '../../broker/port/broker.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { numberIn } from '../../message/delay-header.ts';
 import { oversizedResult } from '../../message/dropped-result.ts';
@@ -48,6 +48,7 @@ export class ChannelPublisher {
   #result: ReturnType<typeof resultTag>;
   #isMandatory = false;
   #hasEnded = false;
+  #hasDroppedProgress = false;
 
   constructor(context: ChannelContext) {
     this.#context = context;
@@ -171,6 +172,15 @@ export class ChannelPublisher {
     if (this.#confirms !== undefined) this.#confirmNow(this.#confirms.take());
   }
 
+  /** An error would close the channel, and so repeat all of its jobs. */
+  #dropProgress(bytes: number): undefined {
+    if (!this.#hasDroppedProgress)
+      this.#context.warn(`the progress of a job is dropped: it has ${bytes} bytes; at most ${NOTES_BYTES_MAX}`);
+    this.#hasDroppedProgress = true;
+    const sequence = this.#confirms?.take();
+    if (sequence !== undefined) this.rejected(sequence, sequence);
+  }
+
   #complete(): AmqpError | undefined {
     const properties = this.#assembler.properties;
     const publish = this.#publish;
@@ -195,6 +205,7 @@ export class ChannelPublisher {
       const dropped = oversizedResult(publish.bodyBytes);
       if (dropped !== undefined) return this.#takeReason(about.tag, [utf8Encode(dropped)]);
     }
+    if (about?.note !== undefined && publish.bodyBytes > NOTES_BYTES_MAX) return this.#dropProgress(publish.bodyBytes);
     if (this.#published.hasBrokerHeaders || this.#published.wantsReplies) {
       const refused = this.#rewrite(properties);
       if (refused !== undefined) return this.#refusal(refused);
