@@ -27,6 +27,7 @@ import {
 import { isRedeliveredIn, type StepShares } from '../../../src/queue/commands/limits.ts';
 import type { Outcome } from '../../../src/queue/commands/outcomes.ts';
 import type { QueueConfig } from '../../../src/queue/commands/queue-config.ts';
+import type { DayOffset } from '../../../src/queue/commands/shard-time.ts';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../src/queue/state/shard-state.ts';
 import type { CheckpointCut, Page } from '../../../src/raft/checkpoint.ts';
@@ -141,10 +142,11 @@ export class ShardDriver {
   readonly log = new Map<number, Uint8Array>();
   readonly #senders = new Map<NodeId, SessionState>();
   index = 0;
-  /** Shard time that has passed in addition to one millisecond per entry. */
   /** Entries are written while earlier ones are late. */
   isBehindLate = false;
+  /** Shard time that has passed in addition to one millisecond per entry. */
   waitedMs = 0;
+  dayOffset: DayOffset | undefined;
 
   constructor(shares?: StepShares) {
     this.#shares = shares;
@@ -206,7 +208,7 @@ export class ShardDriver {
 
   apply(...batches: readonly Uint8Array[]): ShardEffects {
     const out = new ByteWriter();
-    writePayloadHeader(out, this.index + this.waitedMs, this.isBehindLate ? BEHIND_LATE : 0);
+    writePayloadHeader(out, this.index + this.waitedMs, this.isBehindLate ? BEHIND_LATE : 0, this.dayOffset);
     for (const batch of batches) out.bytes(batch);
     return this.applyPayload(out.finish());
   }

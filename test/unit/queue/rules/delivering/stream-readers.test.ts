@@ -17,6 +17,8 @@ import {
   get,
   message,
   outcomes,
+  PageStore,
+  pagesOf,
   publish,
   QUEUE,
   restoreMachine,
@@ -132,6 +134,21 @@ describe('a stream', () => {
     ]);
     expect(driver.bodies(driver.run(ALICE, settle(Settlement.settle, 1, 1, 2)))).toEqual(['c']);
     expect(driver.bodies(driver.run(ALICE, consume(2, { offset: { from: 'time', timeMs: 2 } })))).toEqual(['b', 'c']);
+  });
+
+  it('is read from a time of day, after its lag has ended and a restart', () => {
+    const [driver, store] = [stream(), new PageStore()];
+    for (const [i, lagMs] of [0, 2_000, 2_000, 0].entries()) {
+      driver.waitedMs = (i + 1) * 10_000 - lagMs;
+      driver.dayOffset = { lagMs, aheadMs: 0 };
+      driver.run(BOB, enqueue(`at ${i + 1}0 s`));
+      const cut = driver.machine.cut('changes', { term: 1, index: driver.index });
+      store.write(pagesOf(cut));
+      cut.completed();
+    }
+    driver.machine = restoreMachine(store.sorted(), { term: 1, index: driver.index });
+    const since = (timeMs: number) => driver.bodies(driver.run(ALICE, read(timeMs, { from: 'time', timeMs })));
+    expect([since(30_000), since(31_000)]).toEqual([['at 30 s', 'at 40 s'], ['at 40 s']]);
   });
 
   it('tells its readers when it is deleted', () => {
