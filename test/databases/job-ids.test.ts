@@ -313,12 +313,13 @@ it.each(['calm', 'failover'])(
   'decides about each second job as the table says (%s)',
   async round => {
     const rows = new Map<Way, Cell[]>();
-    for (const way of Object.keys(TABLE) as Way[]) {
+    // A backup takes time for each queue, so its row comes first.
+    for (const way of new Set(['restore', ...Object.keys(TABLE)] as Way[])) {
       const states = STATES.filter((_, i) => TABLE[way].replaceAll(' ', '')[i] !== '-');
       rows.set(way, await Promise.all(states.map(state => firstJob(round, way, state))));
+      if (way === 'restore') await command('backup', backupOf(round));
     }
-    await command('backup', backupOf(round));
-    await Promise.all([...rows.values()].flat().map(reachState));
+    for (const cells of rows.values()) await Promise.all(cells.map(reachState));
     for (const { name } of round === 'failover' ? cluster.nodes.slice(1) : []) {
       await cluster.stopNode(name);
       const isReplaced = async () =>

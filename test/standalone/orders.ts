@@ -109,7 +109,10 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
           values.calm || disturb(random, cluster, world, courses),
         ]);
         await playAll(courses, 'judge');
-        progress(`${setup}: ${first + names.length} orders`);
+        const twice = bank.runs.judge().unexplained.length;
+        progress(
+          `${setup}: ${first + names.length} orders; ${bank.runs.jobs} jobs have run; ${twice} ${PROMISES.twice}`,
+        );
       }
       await shop.close();
     }
