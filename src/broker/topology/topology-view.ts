@@ -73,8 +73,8 @@ export class TopologyView {
 
   /** The exchanges of one virtual host, or of all, in the order of their declaration. */
   exchanges(vhost?: string): ExchangeRecord[] {
-    const all = Array.from(this.state.exchanges.list(), exchange => exchange.record);
-    return vhost === undefined ? all : all.filter(record => record.vhost === vhost);
+    const { exchanges } = this.state;
+    return Array.from(vhost === undefined ? exchanges.list() : exchanges.inVhost(vhost), ({ record }) => record);
   }
 
   queue(vhost: string, name: string): QueueRecord | undefined {
