@@ -9,7 +9,7 @@ import { HttpTestClient } from '../clients/http-client.ts';
 import { checkHistory } from '../load/history-checker.ts';
 import { LoadedQueue } from '../load/loaded-queue.ts';
 import { eventually } from '../waiting.ts';
-import { ServerCluster } from './warren-cluster.ts';
+import { type ClusterNode, ServerCluster } from './warren-cluster.ts';
 
 /** A node of 0.4.0 that stops returns unseen messages unmarked. Only a single active consumer is sure to get them in order. */
 const queueArguments = { 'x-single-active-consumer': true };
@@ -37,7 +37,8 @@ export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Pr
   const definitions = mkdtempSync(join(tmpdir(), 'warren-definitions-'));
   onTestFinished(() => rmSync(definitions, { recursive: true }));
   writeFileSync(join(definitions, 'late.json'), JSON.stringify({ bindings: [LATE_BINDING] }));
-  const configuration = `definitionsFile: ${definitions}\nimportChangedDefinitions: true\n`;
+  const configuration = ({ management }: ClusterNode): string =>
+    `  managementPort: ${management}\ndefinitionsFile: ${definitions}\nimportChangedDefinitions: true\n`;
   const one = await ServerCluster.start({ program: name => programs.get(name) ?? earlier, configuration });
   onTestFinished(() => one.stop());
   const nodes = one.nodes.map(({ name }) => name);
