@@ -535,8 +535,8 @@ const machineOf = (pod: string): Promise<string> =>
   sh(`kubectl -n warren get pod ${pod} -o jsonpath='{.spec.nodeName}'`);
 const status = (pod?: string): Promise<string> => warren('status || true', pod);
 
-async function podApartFrom(machine: string): Promise<string> {
-  return (await podsOf()).findLast(({ spec }) => spec.nodeName !== machine)!.metadata.name;
+async function podApartFrom(...machines: readonly string[]): Promise<string> {
+  return (await podsOf()).findLast(({ spec }) => !machines.includes(spec.nodeName!))!.metadata.name;
 }
 
 async function cutPower(machine: string): Promise<void> {
@@ -593,13 +593,14 @@ async function first(): Promise<void> {
   await sh('kubectl label namespace warren pod-security.kubernetes.io/enforce=restricted');
   progress(await sh(printed('5. Test a failover')));
   await sh(printed('5. Test a failover 2'));
+  check('the node was killed', /Exit Code: +137/.test(await sh('kubectl -n warren describe pod warren-1')));
   check(
     'the crashed node has not handed over',
     !(await sh('kubectl -n warren logs warren-1 -c warren --previous')).includes('"stopping"'),
   );
   await whole();
 
-  const pod = await podApartFrom(await machineOf('drill'));
+  const pod = await podApartFrom(await machineOf('drill'), await machineOf('warren-1'));
   const machine = await machineOf(pod);
   const volume = (): Promise<string> => sh(`kubectl -n warren get pvc data-${pod} -o jsonpath='{.spec.volumeName}'`);
   const before = await volume();

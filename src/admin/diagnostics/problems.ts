@@ -88,7 +88,7 @@ const START_POD =
 
 function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generator<Problem> {
   const down = nodes.filter(({ up }) => !up);
-  const arePods = nodes.some(({ facts }) => facts?.machine !== undefined);
+  const arePods = nodes.some(({ facts }) => facts?.isPod);
   for (const node of nodes) {
     const { name, up, diskAlarm, memoryAlarm, facts } = node;
     const about = { kind: 'node', name } as const;
@@ -163,7 +163,7 @@ function podMoveFor(nodes: Facts['nodes']): string | undefined {
   const machine = sharedMachineOf(nodes);
   if (machine === undefined) return undefined;
   const names = nodes.map(({ name }) => name).join(', ');
-  return `the pods ${names} share machine ${machine}: uncordon or add another machine, and delete one of these pods, which keeps its volume; see docs/operate/kubernetes.md#two-pods-on-one-machine`;
+  return `the pods ${names} share machine ${machine}: uncordon or add a machine that can attach the volume of one of these pods, and delete that pod; see docs/operate/kubernetes.md#two-pods-on-one-machine`;
 }
 
 /** A machine with only some of the nodes is a zone whose loss is reported. */

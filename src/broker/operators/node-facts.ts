@@ -103,6 +103,8 @@ export interface NodeFacts {
   readonly hostName: string;
   /** The machine of a pod in Kubernetes, unless all pods may share one. */
   readonly machine?: string | undefined;
+  /** Whether the node runs in Kubernetes. Missing in 0.7.0. */
+  readonly isPod?: boolean;
   readonly dataDir: string;
   readonly listeners: readonly ListenerFacts[];
   /** The expiry of the certificate or of one of its issuers, in milliseconds since 1970. Missing without one. */

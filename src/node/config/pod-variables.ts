@@ -18,6 +18,9 @@ export const podFacts = ({ POD_MACHINE: machine, POD_TEMPLATE: template, POD_DUA
   isDualStack: POD_DUAL_STACK === 'true',
 });
 
+/** The manifests for kustomize name no template. */
+export const isPod = ({ template, machine }: PodFacts): boolean => (template ?? machine) !== undefined;
+
 /** Leaves out the authority that `POD_OPTIONAL_AUTHORITY` names if the TLS secret has none. Some issuers write an empty file. */
 export function withoutAbsentAuthority(environment: Environment): Environment {
   const { [environmentName('tls.authorityFile')]: path, ...rest } = environment;

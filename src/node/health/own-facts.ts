@@ -14,6 +14,7 @@ import type { LoginCounts } from '../../broker/service/login-attempts.ts';
 import type { ClientCounts } from '../../broker/session/listing/client-listing.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Config } from '../config/config.ts';
+import { isPod } from '../config/pod-variables.ts';
 import { VERSION } from '../config/version.ts';
 import type { MachineLevels } from './node-totals.ts';
 import { countOpen, openFiles } from './open-files.ts';
@@ -84,6 +85,7 @@ export class OwnFacts {
       clients: this.#deps.clients(),
       hostName: hostname().split('.', 1)[0]!,
       machine: this.#config.pod.machine,
+      isPod: isPod(this.#config.pod),
       dataDir,
       listeners: this.#deps.listeners(),
       certificateEndMs: this.#deps.certificateEndMs(),

@@ -6,6 +6,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Config } from '../config/config.ts';
+import { isPod } from '../config/pod-variables.ts';
 
 const ADVICE_AFTER_MS = 20_000;
 
@@ -15,9 +16,9 @@ export function adviseOnStuckRollout(
   { clock, logger }: { readonly clock: Pick<Clock, 'after'>; readonly logger: Logger },
   isWaiting: () => boolean,
 ): () => void {
-  if (standby || (pod.template ?? pod.machine) === undefined) return () => {};
-  const command = `kubectl delete pods -l app.kubernetes.io/name=${nodeName.replace(/-\d+$/, '')}`;
-  const text = `this node still waits for its cluster. If no pod is ready and you have corrected their values, run this in their namespace, which keeps the volumes: ${command}`;
+  if (standby || !isPod(pod)) return () => {};
+  const command = `kubectl delete pods -l app.kubernetes.io/name=${nodeName.replace(/-\d+$/, '')} -n NAMESPACE`;
+  const text = `this node still waits for its cluster. If no pod is ready and you have corrected their values, run this command, which keeps the volumes: ${command}`;
   return clock.after(ADVICE_AFTER_MS, () => {
     if (isWaiting()) logger.warn({}, text);
   });

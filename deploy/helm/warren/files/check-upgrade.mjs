@@ -324,7 +324,7 @@ if (nodes.length === 0) {
   console.log('No majority answers, so the values were not checked against the running nodes.');
   console.log(
     'If no pod is ready, Kubernetes replaces only one, which waits for the others. ' +
-      `Then run \`kubectl delete pods -l app.kubernetes.io/name=${name}\` in the namespace of the release; the volumes stay.`,
+      `Then run \`kubectl delete pods -l app.kubernetes.io/name=${name} -n ${upgrade.namespace}\`; the volumes stay.`,
   );
 } else checkMembers(nodes);
 await Promise.all(nodes.filter(node => node.hasLinks).map(node => checkLink(node, settings)));

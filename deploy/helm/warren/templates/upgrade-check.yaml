@@ -45,6 +45,7 @@ It has the variables and files of the first pod. Those from secrets and config m
 {{- end -}}
 {{- $upgrade := dict "name" $name "replicas" $replicas "checkedPods" $checkedPods "pods" $pods "variables" $variables "mounts" $paths -}}
 {{- $_ := set $upgrade "template" (include "warren.podChecksum" .) -}}
+{{- $_ := set $upgrade "namespace" .Release.Namespace -}}
 {{- $_ := set $upgrade "createsSecret" (not .Values.existingSecret) -}}
 {{- $_ := set $upgrade "allowsUnreadyPods" .Values.allowUnreadyPods -}}
 {{- $_ := set $upgrade "hasDefinitions" (not (empty .Values.definitions)) -}}

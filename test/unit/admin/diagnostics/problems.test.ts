@@ -138,7 +138,7 @@ it('advises moving one of two pods on a machine, and names the recipe for a dead
       name: `warren-${i}`,
       up: zone !== 'dead',
       zone,
-      facts: zone === 'dead' ? undefined : { machine: zone.split('/').at(-1), trends: {} },
+      facts: zone === 'dead' ? undefined : { machine: zone.split('/').at(-1), isPod: true, trends: {} },
     })) as unknown as ClusterState['nodes'];
     return problemsOf({ ...WELL, nodes, zoneLosses: [{ zone: lost, shards: [1] }] }, [])[0]?.next;
   };
