@@ -1,4 +1,5 @@
 import { equal } from 'node:assert';
+import { readFileSync } from 'node:fs';
 import { RawMqttClient } from '../clients/mqtt-client.ts';
 import { ask, inParallel, type Limit, type Limits, must, times } from './limit.ts';
 
@@ -71,8 +72,8 @@ export const CLUSTER_LIMITS: Limits = {
     fill: imported('topic_permissions', 100_000, i => ({ ...permission(i), exchange: 'amq.topic' }), PAIRS),
   },
   'retained-topics': {
-    answer: /^151 .*50000 topics/,
-    async fill({ mqtt }) {
+    answer: /^151 [\s\S]*50000 topics/,
+    async fill({ mqtt, logFile }) {
       const retained = (i: number) => ({
         cmd: 'publish',
         topic: `device/${i}`,
@@ -89,8 +90,8 @@ export const CLUSTER_LIMITS: Limits = {
       return async () => {
         const other = await RawMqttClient.enter(mqtt, {}, 5);
         other.send(retained(50_000));
-        const { reasonCode, properties } = await other.next('puback');
-        return `${reasonCode} ${JSON.stringify(properties)}`;
+        const { reasonCode } = await other.next('puback');
+        return `${reasonCode} ${readFileSync(logFile, 'utf8')}`;
       };
     },
   },

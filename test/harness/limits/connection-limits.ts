@@ -103,7 +103,8 @@ export const CONNECTION_LIMITS: Limits = {
   'mqtt-aliases': { answer: /alias.*100\b/, fill: mqttPublishes(1, 100, i => ({ topicAlias: i + 1 })) },
   'mqtt-unreleased': { answer: /10000 messages with QoS 2/, fill: mqttPublishes(2, 10_000, () => ({})) },
   'mqtt-filters': {
-    answer: /^151 .*10000 subscriptions/,
+    // The SUBACK has only the code for an exceeded quota.
+    answer: /^151 /,
     async fill({ mqtt }) {
       const client = await RawMqttClient.enter(mqtt, { clean: false, properties: { sessionExpiryInterval: 3_600 } }, 5);
       const subscribe = (first: number, count: number) => {
