@@ -62,7 +62,7 @@ function warning(recovery: DiskRecovery, asCopy: boolean): string[] {
   return [
     `Cluster ${clusterId} can continue from the disk of ${node} alone. Its last entries:`,
     '',
-    textTable(ENTRY_COLUMNS, recovery.lastEntries),
+    ...textTable(ENTRY_COLUMNS, recovery.lastEntries).split('\n'),
     '',
     'Another disk has more of a shard if its last entry has a higher term, or the same term and a higher index.',
     ...(othersRunning.length === 0
