@@ -168,7 +168,7 @@ export const queueLimits = (records: number): Limits => ({
     },
   },
   'dead-letters': {
-    answer: /basic.nack[\s\S]*dead letters/,
+    answer: /has 1,009,000 dead letters/,
     async fill(node) {
       await must(
         node,
@@ -179,7 +179,7 @@ export const queueLimits = (records: number): Limits => ({
         }),
       );
       await publish(node, 'routingKey=full', 1_000_000);
-      // Behind those without a target, 10,000 more can wait for their first attempt.
+      // Behind those without a target, 9,000 more can wait for their first attempt. Further messages do not expire.
       return async () =>
         `${await (await Channel.open(node)).publish('routingKey=full', 10_000 + 2 * BATCH)}\n${await statusOf(node)}`;
     },
