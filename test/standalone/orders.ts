@@ -47,6 +47,7 @@ async function rescue(courses: readonly Course[], operator: Operator, file: stri
   await operator.warren('backup', file);
   await operator.ask('PUT', 'queues/%/rescued/resume');
   await playAll(courses, 'meetEvent');
+  for (const one of courses) one.excuseRestore();
   await operator.warren('restore', file, '--queue', 'rescued', '--vhost', operator.vhost);
   await playAll(courses, 'goOn');
 }

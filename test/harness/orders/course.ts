@@ -64,6 +64,11 @@ export class Course {
     }
   }
 
+  /** The backup was made before the job ran, so the restored job has no finished steps. */
+  excuseRestore(): void {
+    this.#world.bank.runs.excuse(this.#id, 'replayed');
+  }
+
   async begin(): Promise<void> {
     const { event, retries, shape, steps } = this.order;
     const { shop } = this.#world;
