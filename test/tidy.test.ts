@@ -273,6 +273,7 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
 /** These files and all values that they import are synchronous, without I/O, clock or randomness: the same code runs in the simulator. */
 const isPureRoot = (path: string): boolean =>
   /^src\/(message|raft|queue)\//.test(path) ||
+  path === 'src/cluster/slow-nodes/judgement.ts' ||
   /^src\/lib\/(?!clock|copy-bytes|crc32|digest|logger|loop-turn|pause|random-id)/.test(path) ||
   /^src\/broker\/(topology|arguments|exchange-types|records|routing|access\/(?!identity-source)|policies|port\/names)/.test(
     path,
