@@ -87,16 +87,21 @@ export class DiskStore extends GroupStore {
     const { freeBytesMin, isOffline = false, mendsTables = false } = options;
     let directory: DataDirectory;
     let room: DiskRoom;
+    let unlock: Unlock | undefined;
     try {
       directory = DataDirectory.open(options.directory, options.id);
+      const lock = await takeLock(lockOf(directory.path)).catch((error: Error) => error);
+      // `DiskRoom` may delete the reserve: a running node must keep it, but on a full disk the lock needs its room.
+      if (typeof lock === 'function') unlock = lock;
+      else if (isInUse(lock)) return levelRefusal(options.directory, lock);
       room = new DiskRoom({ directory: directory.path, freeBytesMin, checkMs: ROOM_CHECK_MS }, clock);
     } catch (error) {
+      await unlock?.();
       return { ok: false, error: unusableDirectory(options.directory, error as Error) };
     }
     let level: LevelStore;
-    let unlock: Unlock | undefined;
     try {
-      unlock = await takeLock(lockOf(directory.path));
+      unlock ??= await takeLock(lockOf(directory.path));
       const opened = await openLevel(
         { directory: directory.level, isLeftover: directory.isNew, mendsTables, ...LEVEL },
         { failed, room: isRetry => room.available(isRetry) },
@@ -222,14 +227,18 @@ export function journalRefusal(directory: string, error: NodeJS.ErrnoException):
 const refusal = (sentence: string, error: Error): Failure<string> =>
   failed(isReadError(error) ? `${sentence}; ${READ_ERROR_ADVICE}` : sentence);
 
+const causeOf = (error: Error) => (error.cause ?? error) as { code?: string; message: string };
+
 /** LevelDB reports `LEVEL_LOCKED` for any error with its lock file. */
+const isInUse = (error: Error): boolean =>
+  causeOf(error).code === 'LEVEL_LOCKED' && /temporarily unavailable|already held/i.test(causeOf(error).message);
+
 export function levelRefusal(directory: string, error: Error): Failure<string> {
-  const { code, message } = (error.cause ?? error) as { code?: string; message: string };
-  if (code === 'LEVEL_LOCKED' && /temporarily unavailable|already held/i.test(message)) {
+  if (isInUse(error)) {
     const advice = 'stop it, or give this node a directory of its own';
     return failed(`the data directory ${directory} is in use by another process; ${advice}`);
   }
-  return refusal(`the key-value store in ${directory} cannot be opened: ${message}`, error);
+  return refusal(`the key-value store in ${directory} cannot be opened: ${causeOf(error).message}`, error);
 }
 
 const journalSentence = (directory: string, reason: string): string =>
