@@ -146,7 +146,7 @@ describe('groups', () => {
   });
 
   it.each([
-    [{ 'x-group-header': 'account', 'x-group-concurrency': 0 }, /value_zero/],
+    [{ 'x-group-header': 'account', 'x-group-concurrency': 0 }, /from 1 to 10000/],
     [{ 'x-group-header': 'account', 'x-group-turns': 'random' }, /invalid_group_turns/],
     [{ 'x-group-turns': 'fair' }, /a queue without x-group-header has no groups/],
   ])('are not declared with %o', async (options, reason) => {

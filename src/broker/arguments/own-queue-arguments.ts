@@ -187,7 +187,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     label: 'group concurrency',
     meaning: 'The maximum number of messages of one group that consumers have at a time, up to 10,000. Default: 1.',
     more: 'use/groups.md#round-robin-between-groups',
-    value: requiresGroups(integer(1, GROUP_CONCURRENCY_MAX)),
+    value: requiresGroups(integerWithin(1, GROUP_CONCURRENCY_MAX)),
     queues: 'group',
     streams: 'of-others',
     since: VERSIONS.groupTurns,

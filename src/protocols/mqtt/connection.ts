@@ -74,8 +74,8 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
   /** Set if the client has another connection. */
   #clientId = '';
   #successor: Successor | undefined;
-  /** Whether the log has a line about a refused message. Each connection gets at most one. */
-  #hasRefused = false;
+  /** Whether the log has a line about a refusal. Each connection gets at most one of each kind. */
+  readonly #hasRefused = { message: false, subscription: false };
   /** Resolves when all work after the end of the connection is done. */
   #closed: Promise<void> = Promise.resolve();
 
@@ -249,7 +249,8 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
         traffic: this.#deps.traffic,
         systemTopics: this.#deps.systemTopics,
         fail: error => this.fail(error),
-        refused: why => this.#messageRefused(why),
+        refused: why => this.#logRefusal('message', why),
+        subscriptionRefused: why => this.#logRefusal('subscription', why),
       },
     );
     const opened = await session.open(connect.isClean);
@@ -308,11 +309,11 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
     else this.work(this.#session.settled(), () => this.fail(error));
   }
 
-  #messageRefused({ text }: MqttError): void {
-    if (this.#hasRefused) return;
-    this.#hasRefused = true;
+  #logRefusal(what: 'message' | 'subscription', { text }: MqttError): void {
+    if (this.#hasRefused[what]) return;
+    this.#hasRefused[what] = true;
     const fields = { connection: this.peer.address, user: this.brokerConnection?.user };
-    this.#deps.logger.warn(fields, `refused a message, and the client may not know: ${text}`);
+    this.#deps.logger.warn(fields, `refused a ${what}, and the client may not know: ${text}`);
   }
 
   protected tooMuch(text: string): MqttError {

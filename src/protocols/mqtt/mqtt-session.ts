@@ -41,6 +41,8 @@ export interface MqttSessionDependencies extends PublisherDependencies {
   readonly wills: Wills;
   readonly systemTopics: SystemTopics;
   readonly isOver: () => boolean;
+  /** Called when a subscription exceeds a limit, which the code in SUBACK does not name. */
+  readonly subscriptionRefused: (why: MqttError) => void;
 }
 
 export interface SessionEnd {
@@ -157,6 +159,7 @@ export class MqttSession {
       const refused = await this.#subscribe(subscription, shared);
       if (refused !== undefined) sent?.(0);
       if (refused !== undefined && passesByItself(refused)) return refused;
+      if (refused?.reason === Reason.quotaExceeded) this.#deps.subscriptionRefused(refused);
       reasons.push(refused?.reason ?? options.qos);
       if (refused === undefined && sent !== undefined) wanted.push({ subscription, sent });
     }

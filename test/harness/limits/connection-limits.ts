@@ -103,9 +103,8 @@ export const CONNECTION_LIMITS: Limits = {
   'mqtt-aliases': { answer: /alias.*100\b/, fill: mqttPublishes(1, 100, i => ({ topicAlias: i + 1 })) },
   'mqtt-unreleased': { answer: /10000 messages with QoS 2/, fill: mqttPublishes(2, 10_000, () => ({})) },
   'mqtt-filters': {
-    // The SUBACK has only the code for an exceeded quota.
-    answer: /^151 /,
-    async fill({ mqtt }) {
+    answer: /^151 [\s\S]*10000 subscriptions/,
+    async fill({ mqtt, logFile }) {
       const client = await RawMqttClient.enter(mqtt, { clean: false, properties: { sessionExpiryInterval: 3_600 } }, 5);
       const subscribe = (first: number, count: number) => {
         client.send({
@@ -118,8 +117,8 @@ export const CONNECTION_LIMITS: Limits = {
       for (let done = 0; done < 10_000; done += 100)
         deepEqual((await subscribe(done, 100)).granted, Array(100).fill(1));
       return async () => {
-        const { granted, properties } = await subscribe(10_000, 1);
-        return `${granted} ${JSON.stringify(properties)}`;
+        const { granted } = await subscribe(10_000, 1);
+        return `${granted} ${readFileSync(logFile, 'utf8')}`;
       };
     },
   },

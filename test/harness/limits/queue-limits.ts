@@ -63,7 +63,7 @@ async function publish(node: LimitedNode, ...messages: Parameters<Channel['publi
 
 /** Uses a queue with the highest value of an argument. */
 const highest = (name: string, max: number, use: (node: LimitedNode) => Promise<void>, more = {}): Limit => ({
-  answer: new RegExp(`^400 .*${name}.*(to ${max}|value_too_large)`),
+  answer: new RegExp(`^400 .*${name}.*to ${max}`),
   async fill(node) {
     await must(node, ...declaration('full', { [name]: max, ...more }));
     await use(node);
