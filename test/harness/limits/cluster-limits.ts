@@ -1,6 +1,7 @@
 import { equal } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import { RawMqttClient } from '../clients/mqtt-client.ts';
+import { progress } from '../load/acceptance.ts';
 import { ask, inParallel, type Limit, type Limits, must, times } from './limit.ts';
 
 const OWNERS = 320;
@@ -84,6 +85,7 @@ export const CLUSTER_LIMITS: Limits = {
       });
       const client = await RawMqttClient.enter(mqtt, {}, 5);
       for (let done = 0; done < 50_000; done += 200) {
+        if (done % 5_000 === 0) progress(`retained-topics: ${done} topics, after ${Math.round(process.uptime())} s`);
         client.send(...times(200, i => retained(done + i)));
         for (let i = 0; i < 200; i++) equal(Number((await client.next('puback')).reasonCode) & 0x80, 0);
       }
