@@ -53,6 +53,7 @@ export function clusterOptions(config: Config): ClusterOptions {
       raft: {
         electionTimeoutTicks: TIMING.electionTicks,
         heartbeatTicks: TIMING.heartbeatTicks,
+        busyEntries: LIMITS.busyEntries,
         inflightEntriesMax: LIMITS.inflightEntriesMax,
         inflightBytesMax: LIMITS.inflightBytesMax,
         appendBytesMax,
@@ -63,6 +64,7 @@ export function clusterOptions(config: Config): ClusterOptions {
       proposalBytesMax: LIMITS.proposalBytesMax,
       inflightEntriesMax: LIMITS.proposedEntriesMax,
       sliceMs: LIMITS.sliceMs,
+      commitLateMs: TIMING.commitLateMs,
       gatherMs: TIMING.gatherMs,
       checkpoints: {
         entries: LIMITS.checkpointEntries,

@@ -22,8 +22,13 @@ export interface RaftOptions extends LogOptions {
   readonly inflightBytesMax: number;
   /** The maximum size of an append, including the heads of its entries. A larger entry is sent alone. */
   readonly appendBytesMax: number;
-  /** Saves messages: a new commit index is sent with the next append or heartbeat. Absent: it is sent at once. */
+  /**
+   * Saves messages: new commit indexes, and a busy group's entries for spare peers, are sent with the next append, heartbeat or
+   * tick. Absent: they are sent at once.
+   */
   readonly commitsRide?: boolean;
+  /** A group is busy after a tick with this number of entries. Absent: never. */
+  readonly busyEntries?: number;
   /** Selects the follower that campaigns first when the leader is gone, so that one node does not take over all groups. */
   readonly turn?: number;
   /** Whether this replica campaigns soon after its start, instead of after an election timeout. */
@@ -51,6 +56,13 @@ export interface Leadership {
   readRound: number;
   reads: PendingRead[];
   transfer: { readonly to: NodeId; elapsed: number; asked: boolean } | undefined;
+  /** Payload bytes appended in this leadership. */
+  appendedBytes: number;
+  /** Spare peers get new entries, too: see `replication.ts`. */
+  sparesDue: boolean;
+  /** The last index at the latest tick, and the number of entries since the tick before. */
+  lastAtTick: LogIndex;
+  entriesInTick: number;
   /** The oldest unfinished write at the last quorum check. If it is still unfinished at the next one, the disk hangs (R10). */
   writeAtCheck: number | undefined;
 }

@@ -46,6 +46,10 @@ export function becomeLeader(core: Core): void {
     readRound: 0,
     reads: [],
     transfer: undefined,
+    appendedBytes: 0,
+    sparesDue: true,
+    lastAtTick: core.log.last,
+    entriesInTick: 0,
     writeAtCheck: undefined,
   };
   core.becomeLeader(leadership);
@@ -176,6 +180,7 @@ function appendMembership(core: Core, membership: Membership): EntryId {
 function appendOwn(core: Core, kind: EntryKind, payload: Uint8Array): EntryId {
   const entry = { kind, payload, term: core.term, index: core.log.last + 1 };
   core.append([entry]);
+  core.leading.appendedBytes += payload.length;
   return { term: entry.term, index: entry.index };
 }
 
@@ -204,6 +209,9 @@ export function tickLeader(core: Core): void {
   const leadership = core.leading;
   core.electionElapsed += 1;
   leadership.heartbeatElapsed += 1;
+  leadership.sparesDue = true;
+  leadership.entriesInTick = core.log.last - leadership.lastAtTick;
+  leadership.lastAtTick = core.log.last;
   const wasTransferring = leadership.transfer !== undefined;
   if (leadership.transfer !== undefined) {
     leadership.transfer.elapsed += 1;

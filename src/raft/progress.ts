@@ -95,6 +95,8 @@ export class Progress {
   offerDue = false;
   /** The latest round of reads that the peer has confirmed. */
   readRound = 0;
+  /** `Leadership.appendedBytes` when the peer was last sent the end of the log. */
+  bytesOffered = 0;
   /** The highest commit index that the peer was told. */
   commitSent: LogIndex = 0;
 

@@ -38,7 +38,7 @@ import type {
   VoteResponse,
 } from './messages.ts';
 import type { ProposeResult, Ready, RecoveredState, SnapshotInstall, SoftState, Write } from './ready.ts';
-import { sendFetched } from './replication.ts';
+import { isBusy, sendFetched } from './replication.ts';
 import { type RaftStatus, statusOf } from './status.ts';
 import type { TermHistory } from './term-history.ts';
 import { stepVoteRequest } from './voting.ts';
@@ -308,6 +308,16 @@ export class Raft {
     core.pendingWrites.splice(0, completed);
     core.maybeHeal();
     if (core.role === 'leader') maybeCommit(core);
+  }
+
+  /** Whether this replica leads a busy group. */
+  get mayHaveSpares(): boolean {
+    return isBusy(this.#core);
+  }
+
+  /** Sends new entries to spare peers, too, because the others are late. */
+  hurry(): void {
+    if (this.#core.leadership !== undefined) this.#core.leadership.sparesDue = true;
   }
 
   /** Called when the machine has applied all entries up to `index`. */

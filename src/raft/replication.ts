@@ -1,4 +1,4 @@
-import { assert } from '../lib/assert.ts';
+import { assert, asserted } from '../lib/assert.ts';
 import type { NodeId } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { Core } from './core.ts';
@@ -13,13 +13,55 @@ import { ENTRY_HEAD_BYTES } from './raft-log.ts';
  * - `replicate`: appends follow each other without waiting for answers, up to a bound.
  * - `snapshot`: the log no longer has the entries that the peer needs, so the peer gets a snapshot.
  *
- * All peers get a new entry at once, so a commit waits only for the fastest majority of the disks (R42). With
- * `commitsRide`, followers learn of a commit with the next entry or heartbeat, which saves a message for each entry (R6).
+ * All peers get a new entry at once, so a commit waits only for the fastest majority of the disks (R42).
+ *
+ * Shards save work with `commitsRide` (R6): followers learn of a commit with the next entry or heartbeat. In a busy
+ * shard of three replicas, only the follower that is further ahead gets an entry at once. The other one is spare: it gets
+ * the entry with the next tick (50 ms), when 64 KiB have been collected, or when the commit has taken 4 ms. At 500 to
+ * 2,000 messages per second, that saves a sixth of the CPU time.
+ *
+ * The rule for a commit is the same in both modes: a majority has the entry on disk.
  */
+
+/** The maximum size of the new entries that a spare peer waits for, in bytes of payload. */
+const SPARE_BYTES_MAX = 64 * 1024;
+
+export const isBusy = ({ leadership, options }: Core): boolean =>
+  leadership !== undefined && leadership.entriesInTick >= (options.busyEntries ?? Number.POSITIVE_INFINITY);
 
 /** Sends new entries to all peers that can take them. Called once for each ready, so that they fit into few appends. */
 export function replicate(core: Core, commitsRide = core.options.commitsRide === true): void {
-  for (const [peer, progress] of core.leading.peers) replicateTo(core, peer, progress, commitsRide);
+  const leadership = core.leading;
+  for (const [peer, progress] of leadership.peers) {
+    if (commitsRide && isBusy(core) && isSparePeer(core, peer, progress)) continue;
+    replicateTo(core, peer, progress, commitsRide);
+    if (progress.next > core.log.last) progress.bytesOffered = leadership.appendedBytes;
+  }
+  leadership.sparesDue = false;
+}
+
+/**
+ * Whether the peer is spare: the leader and the peers ahead of it are a majority, so no commit waits for it. It gets new entries at the next
+ * tick, when they reach `SPARE_BYTES_MAX`, or when the others are late.
+ */
+function isSparePeer(core: Core, peer: NodeId, progress: Progress): boolean {
+  const leadership = core.leading;
+  if (leadership.sparesDue || progress.state !== 'replicate' || progress.repeatAnswer) return false;
+  if (leadership.appendedBytes - progress.bytesOffered >= SPARE_BYTES_MAX) return false;
+  const { voters, outgoing } = core.memberships.current;
+  if (leadership.transfer !== undefined || outgoing.length > 0 || !voters.includes(core.id)) return false;
+  const others = voters.filter(voter => voter !== core.id && voter !== peer && isAhead(core, voter, peer));
+  return (1 + others.length) * 2 > voters.length;
+}
+
+/** Among equal peers the next id after the leader's is ahead, so that leaders on different nodes wait for different peers. */
+function isAhead(core: Core, one: NodeId, other: NodeId): boolean {
+  const { peers } = core.leading;
+  const { match, recentlyActive, state } = asserted(peers.get(one), 'each other voter is a peer');
+  const otherMatch = asserted(peers.get(other), 'only a peer can be spare').match;
+  if (!recentlyActive || state !== 'replicate') return false;
+  if (match !== otherMatch) return match > otherMatch;
+  return one > core.id === other > core.id ? one < other : one > core.id;
 }
 
 function replicateTo(core: Core, peer: NodeId, progress: Progress, commitsRide: boolean): void {

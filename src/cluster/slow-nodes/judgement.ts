@@ -43,7 +43,7 @@ export interface Report {
   readonly syncMs: number;
   /** The lateness of its timers. */
   readonly stallMs: number;
-  /** The most CPU time that it has used between two ticks. */
+  /** The most CPU time that it has used between two ticks: see `workWhileStalledMs`. */
   readonly workMs: number;
   readonly roundTrips: ReadonlyMap<NodeId, { readonly lateMs: number; readonly shortestMs: number }>;
   /** Set while the node is slow or on probation. */
@@ -54,6 +54,12 @@ export type Reports = ReadonlyMap<NodeId, Report>;
 
 export const lastingMs = (secondsMs: readonly number[]): number =>
   secondsMs.toSorted((a, b) => b - a)[SECONDS_FORGIVEN] ?? 0;
+
+/** Returns the median work of the three seconds with the latest timers. The work of other seconds explains no lateness. */
+export function workWhileStalledMs(seconds: readonly Pick<Report, 'stallMs' | 'workMs'>[]): number {
+  const worst = seconds.toSorted((a, b) => b.stallMs - a.stallMs).slice(0, SECONDS_FORGIVEN + 1);
+  return worst.sort((a, b) => a.workMs - b.workMs)[worst.length >> 1]?.workMs ?? 0;
+}
 
 /** Returns the node that is far later than all others. Two nodes cannot tell which of them is late. */
 export function suspectIn(reports: Reports): (Slowness & { readonly node: NodeId }) | undefined {

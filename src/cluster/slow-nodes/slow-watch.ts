@@ -7,7 +7,7 @@ import { Waits } from '../../lib/waits.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import type { Peers } from '../peers/peers.ts';
-import { Judgement, lastingMs, type Report, SECONDS_KEPT } from './judgement.ts';
+import { Judgement, lastingMs, type Report, SECONDS_KEPT, workWhileStalledMs } from './judgement.ts';
 
 /** A little less than a second, because the gossip that ends one comes every 500 ms or so. */
 const SECOND_MS = 800;
@@ -129,8 +129,8 @@ export class SlowWatch {
       const shortestMs = lastingMs(trips.map(trip => trip.shortestMs));
       roundTrips.set(node, { lateMs: lastingMs(trips.map(trip => trip.lateMs)), shortestMs });
     }
-    const lasting = (what: 'syncMs' | 'stallMs' | 'workMs'): number => lastingMs(seconds.map(second => second[what]));
-    return { syncMs: lasting('syncMs'), stallMs: lasting('stallMs'), workMs: lasting('workMs'), roundTrips };
+    const lasting = (what: 'syncMs' | 'stallMs'): number => lastingMs(seconds.map(second => second[what]));
+    return { syncMs: lasting('syncMs'), stallMs: lasting('stallMs'), workMs: workWhileStalledMs(seconds), roundTrips };
   }
 
   #decided(verdict: SlowNode | undefined): void {

@@ -71,6 +71,8 @@ export const LIMITS = {
   sweepDeadMax: 20_000,
   /** Messages per second of the whole cluster below which neither queues nor leaders move to balance the load. */
   busyPerSecond: 3_000,
+  /** Entries in one tick from which a shard leaves one follower out: see `raft/replication.ts`. */
+  busyEntries: 8,
   /** The maximum time for applying or replaying entries before other work of the event loop runs (R10). */
   sliceMs: 5,
   /** Spans that have not ended, for example of unacknowledged deliveries. Further operations have none. */
@@ -90,6 +92,8 @@ export const TIMING = {
   /** Elections start after 10 to 20 ticks without a leader, or sooner if its process has ended. */
   electionTicks: 10,
   heartbeatTicks: 2,
+  /** If an entry of a busy shard is not committed after this time, it is also sent to the replicas that were left out. */
+  commitLateMs: 4,
   /** The minimum time between two entries of a shard, unless many commands wait. It is the maximum delay that this adds to a confirm. */
   gatherMs: 2,
   /** The interval at which nodes tell each other whom they hear, and the time without a message after which a link is closed. */

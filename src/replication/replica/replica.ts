@@ -27,6 +27,7 @@ export interface ReplicaOptions {
   readonly proposalBytesMax: number;
   readonly inflightEntriesMax: number;
   readonly sliceMs: number;
+  readonly commitLateMs: number;
   /** The minimum time between the beginnings of two entries (R6). */
   readonly gatherMs: number;
   readonly checkpoints: CheckpointerOptions;
@@ -246,6 +247,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
         group,
         inflightEntriesMax: options.inflightEntriesMax,
         sliceMs: options.sliceMs,
+        commitLateMs: options.commitLateMs,
         gatherMs: options.gatherMs,
         applyBytesMax: 256 * 1024,
         heldAt,

@@ -11,6 +11,7 @@ export const REPLICA_OPTIONS: ReplicaOptions = {
   proposalBytesMax: 4_096,
   inflightEntriesMax: 4,
   sliceMs: 8,
+  commitLateMs: 10,
   gatherMs: 0,
   checkpoints: {
     entries: 1_000,

@@ -3,6 +3,7 @@ import type { Swarm } from './swarm.ts';
 
 const HEARTBEAT_TICKS = 2;
 const SLICE_MS = 8;
+const COMMIT_LATE_MS = 10;
 const CHECKPOINT_IDLE_MS = 5_000;
 const CATCH_UP_SEGMENTS = 4;
 const SNAPSHOT_CHUNKS_AHEAD = 2;
@@ -20,11 +21,13 @@ export function replicaOptions({ limits, electionTicks, commitsRide, gatherMs }:
       appendBytesMax: limits.appendBytesMax,
       cachedBytesMax: limits.cachedBytesMax,
       commitsRide: commitsRide === true,
+      busyEntries: 1,
     },
     entryBytesMax: limits.entryBytesMax,
     proposalBytesMax: limits.proposalBytesMax,
     inflightEntriesMax: limits.inflightEntriesMax,
     sliceMs: SLICE_MS,
+    commitLateMs: COMMIT_LATE_MS,
     gatherMs: gatherMs ?? 0,
     checkpoints: {
       entries: limits.checkpointEntries,
