@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import type { GroupId, NodeId } from '../../lib/ids.ts';
+import type { Pulse } from '../../lib/pulse.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { epochOf } from '../../raft/epochs.ts';
 import type { RaftMessage } from '../../raft/messages.ts';
@@ -28,13 +29,16 @@ interface Peer {
 export class Peers {
   readonly #queuedBytesMax: number;
   readonly #isStandby: boolean;
-  readonly #monotonicMs: () => number;
+  readonly #clock: Pick<Pulse, 'monotonicMs' | 'isIdle'>;
   readonly #byNode = new Map<NodeId, Peer>();
   readonly #writer = new ByteWriter(512);
 
-  constructor(options: { readonly queuedBytesMax: number; readonly isStandby?: boolean }, monotonicMs: () => number) {
+  constructor(
+    options: { readonly queuedBytesMax: number; readonly isStandby?: boolean },
+    clock: Pick<Pulse, 'monotonicMs' | 'isIdle'>,
+  ) {
     this.#isStandby = options.isStandby === true;
-    this.#monotonicMs = monotonicMs;
+    this.#clock = clock;
     this.#queuedBytesMax = options.queuedBytesMax;
   }
 
@@ -42,7 +46,7 @@ export class Peers {
     const { newestVersion, isStandby } = link.peer;
     const roundTrips =
       newestVersion >= VERSIONS.v0_8_0 && !isStandby && !this.#isStandby ? new RoundTrips() : undefined;
-    const connectedMs = this.#monotonicMs();
+    const connectedMs = this.#clock.monotonicMs();
     this.#byNode.set(node, { link, connectedMs, roundTrips, leaders: new Map(), assemblers: new WeakMap() });
   }
 
@@ -96,7 +100,8 @@ export class Peers {
     const payloads = encodeRaftMessage(this.#writer, message);
     const lane = laneOf(message);
     link.send(lane, FrameKind.raft, group, this.#writer.view(), payloads);
-    this.timestamp(message.to, lane);
+    // An idle node saves this work; its gossip has timestamps, too.
+    if (!this.#clock.isIdle) this.timestamp(message.to, lane);
   }
 
   /** Returns the round trips on the present link; undefined for a standby, and for a node of an earlier release. */
@@ -108,7 +113,7 @@ export class Peers {
   timestamp(node: NodeId, lane: Lane): void {
     const peer = this.#byNode.get(node);
     if (peer?.roundTrips === undefined || peer.link.queuedBytes(lane) > TIMESTAMP_BEHIND_BYTES_MAX) return;
-    const frame = peer.roundTrips.frame(this.#monotonicMs());
+    const frame = peer.roundTrips.frame(this.#clock.monotonicMs());
     if (frame !== undefined) peer.link.send(lane, FrameKind.timestamp, 0, frame);
   }
 

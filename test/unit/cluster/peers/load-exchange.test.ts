@@ -25,7 +25,7 @@ beforeEach(() => {
 });
 
 function exchangeOf(other: NodeId, own: () => NodeLoad | undefined): LoadExchange {
-  const peers = new Peers({ queuedBytesMax: 1_000_000 }, () => 0);
+  const peers = new Peers({ queuedBytesMax: 1_000_000 }, { monotonicMs: () => 0, isIdle: true });
   const send = (_lane: string, _kind: number, _group: number, payload: Uint8Array): void => {
     frames.push({ to: other, payload });
   };
