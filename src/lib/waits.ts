@@ -1,12 +1,8 @@
 /** The upper bounds of a histogram's buckets. A further bucket has the longer waits. */
 export const BUCKETS_MS: readonly number[] = [0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000];
 
-/** The lateness of a second is that of its worst quarter. */
-const WORST_MS = 250;
 /** Shorter waits count as no lateness. */
 const SHORTEST_MS = 5;
-/** This number of waits always fills `WORST_MS`, so shorter ones are dropped. */
-const KEPT_MAX = WORST_MS / SHORTEST_MS;
 
 export interface Histogram {
   /** The number of waits in each bucket alone. */
@@ -20,6 +16,12 @@ export class Waits implements Histogram {
   sumMs = 0;
   /** The longest waits since `takeLateMs`, longest first. */
   #longest: number[] = [];
+  readonly #worstMs: number;
+
+  /** The lateness is that of the longest waits that fill `worstMs`. */
+  constructor(worstMs = 250) {
+    this.#worstMs = worstMs;
+  }
 
   add(waitMs: number): void {
     let bucket = 0;
@@ -34,21 +36,21 @@ export class Waits implements Histogram {
     if (waitMs < SHORTEST_MS) return;
     const longest = this.#longest;
     longest.splice(longest.findLastIndex(otherMs => otherMs >= waitMs) + 1, 0, waitMs);
-    if (longest.length > KEPT_MAX) longest.pop();
+    if (longest.length * SHORTEST_MS > this.#worstMs) longest.pop();
   }
 
   /**
-   * Returns the average length of the longest waits since the last call, weighted by time, over 250 ms. One wait of 400 ms gives 400, and many
+   * Returns the average length of the longest waits since the last call, weighted by time. Over 250 ms, one wait of 400 ms gives 400, and many
    * of 80 ms give 80, but a single one of 50 ms gives only 10. Unlike a percentile, this does not depend on the number of short waits.
    */
   takeLateMs(): number {
-    let leftMs = WORST_MS;
+    let leftMs = this.#worstMs;
     let sum = 0;
     for (const waitMs of this.#longest.splice(0)) {
       const weightMs = Math.min(waitMs, leftMs);
       sum += waitMs * weightMs;
       leftMs -= weightMs;
     }
-    return sum / WORST_MS;
+    return sum / this.#worstMs;
   }
 }

@@ -135,8 +135,9 @@ class WriteThread implements JournalThread {
     }
     this.#mailbox.post((outcome, tookMs) => {
       if (outcome.outcome === 'done') operations.forEach(releaseBuffers);
-      const hasSync = operations.some(operation => operation.do === 'sync');
-      this.#replied({ did: 'work', number, tookMs: hasSync ? tookMs : undefined, ...outcome });
+      // The deletion of a segment can take long on a good disk.
+      const isTimed = operations.some(one => one.do === 'sync') && operations.every(one => one.do !== 'delete');
+      this.#replied({ did: 'work', number, tookMs: isTimed ? tookMs : undefined, ...outcome });
     });
   }
 

@@ -55,13 +55,16 @@ interface PendingRead {
 /** A read that the disk fails can take seconds, so it is repeated less often than one that the system refuses. */
 const RETRIES_PER_ATTEMPT = 4;
 
+/** Good disks have single slow syncs, which commits do not wait for. So a disk is late only if such syncs fill much of a second. */
+const LATE_SYNCS_MS = 1_000;
+
 /** Connects the pure core of the journal to the two threads that write and read for it. */
 export class JournalDriver {
   readonly #options: JournalDriverOptions;
   readonly #deps: JournalDriverDependencies;
   readonly core: Journal;
-  /** The times of the works that have a sync. */
-  readonly syncs = new Waits();
+  /** The times of the works that sync, and delete no file. */
+  readonly syncs = new Waits(LATE_SYNCS_MS);
   readonly #writer: JournalThread;
   readonly #reader: JournalThread;
   /** Callbacks of appends that are not durable yet, by the number that `durableThrough` has to reach. */

@@ -81,7 +81,7 @@ export interface ReadFailure {
 export type ReadPiece = Uint8Array | 'filled' | ReadFailure | undefined;
 
 export type DiskReply =
-  /** `tookMs`: the time of the operations in the thread, if a sync is among them. */
+  /** `tookMs`: the time of the operations in the thread, if they sync, and delete no file. */
   | ({ readonly did: 'work'; readonly number: number; readonly tookMs?: number | undefined } & WorkOutcome)
   | { readonly did: 'read'; readonly number: number; readonly pieces: readonly ReadPiece[] }
   /** The system refused a read, which says nothing about the stored data. */
