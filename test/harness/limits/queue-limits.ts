@@ -3,6 +3,7 @@ import { connect } from 'node:net';
 import { Code, Key } from '../../../src/protocols/stream/spec.ts';
 import { HELLO_BYTES, RawClient, spoken } from '../clients/raw-amqp-client.ts';
 import { data, entry, StreamClient } from '../clients/stream-client.ts';
+import { eventually } from '../waiting.ts';
 import { ask, type Limit, type LimitedNode, type Limits, must, statusOf, times } from './limit.ts';
 
 const BATCH = 2_000;
@@ -168,7 +169,7 @@ export const queueLimits = (records: number): Limits => ({
     },
   },
   'dead-letters': {
-    answer: /has 1,009,000 dead letters/,
+    answer: /basic\.nack.*has 1,0[01]\d,\d{3} dead letters/s,
     async fill(node) {
       await must(
         node,
@@ -179,9 +180,13 @@ export const queueLimits = (records: number): Limits => ({
         }),
       );
       await publish(node, 'routingKey=full', 1_000_000);
-      // Behind those without a target, 9,000 more can wait for their first attempt. Further messages do not expire.
-      return async () =>
-        `${await (await Channel.open(node)).publish('routingKey=full', 10_000 + 2 * BATCH)}\n${await statusOf(node)}`;
+      // The queue refuses publishes when its last room for dead letters has been full for a minute.
+      await (await Channel.open(node)).publish('routingKey=full', 10_000 + 2 * BATCH);
+      return async () => {
+        const channel = await Channel.open(node);
+        const refusal = async () => /basic\.nack/.exec(await channel.publish('routingKey=full', 1))?.[0];
+        return `${await eventually('a refusal', refusal, { timeoutMs: 120_000, pauseMs: 1_000 })} ${await statusOf(node)}`;
+      };
     },
   },
   ids: remembered('cache-size', records, {
