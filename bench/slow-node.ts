@@ -51,11 +51,11 @@ async function startWarren(environment: Readonly<Record<string, string>>): Promi
   const leads = async (node: number): Promise<string> => {
     const { name } = cluster.nodes[node]!;
     const led = async () => (await cluster.status()).shards.filter(({ leader }) => leader === name).map(({ id }) => id);
-    await eventually(`leaders on ${name}`, async () => (await led()).some(id => id > 0), {
+    await eventually(`leaders on ${name}`, async () => (await led()).length > 0, {
       timeoutMs: RECOVERY_MAX_MS,
       pauseMs: 500,
     });
-    return `, which leads the groups ${await led()}`;
+    return `, which leads the shards ${await led()}`;
   };
   const urls = cluster.nodes.map(({ name }) => cluster.url(name));
   return { urls, pids: cluster.nodes.map(({ pid }) => pid), leads, stop: () => cluster.stop() };
