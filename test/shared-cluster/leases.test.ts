@@ -126,10 +126,7 @@ it.concurrent('accepts a handler that returns after the abort, and counts no fai
   context.expect(errors).not.toContain('JOB_FAILED');
 });
 
-it.concurrent('refuses a wrong or foreign renewal, and drops oversized values', async ({
-  expect,
-  onTestFinished,
-}) => {
+it.concurrent('refuses a wrong or foreign renewal, and drops oversized values', async ({ expect, onTestFinished }) => {
   await cluster.administration().putUser({ user: 'other', password: { clear: 'other' }, tags: [] });
   await cluster.administration().setPermissions({ user: 'other', vhost: '/', configure: '', write: '', read: '.*' });
   const client = new GrpcTestClient(cluster.ports[1]!.grpc);
