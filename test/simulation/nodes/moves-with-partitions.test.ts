@@ -55,7 +55,8 @@ async function takeAll(cluster: ShellCluster, count: number): Promise<number> {
   return got.size;
 }
 
-it.each([2, 6, 10, 14, 18])(
+// A later request finds the queue moved, and is refused.
+it.each([2, 5, 8, 11, 14])(
   'a queue that gets partitions %i ms after it began to move loses nothing',
   async delayMs => {
     const cluster = await formed();
