@@ -63,7 +63,7 @@ export async function startRabbitMq(
     name: 'RabbitMQ',
     url: urlOf(0),
     urls: [...NODES.keys()].map(urlOf),
-    pids: groups.flatMap(group => machinesOf([group])),
+    pids: machinesOf(groups),
     target: (nodes = NODES.length) => targetAt([...NODES.keys()].slice(0, nodes)),
     stop,
   };
