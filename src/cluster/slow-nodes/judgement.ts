@@ -83,8 +83,9 @@ function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slow
     const { lateMs = 0, shortestMs = 0 } = roundTrips.get(node) ?? {};
     return lateMs - Math.min(shortestMs, DISTANCE_MS_MAX);
   });
-  // A majority of the other nodes has seen at least this.
-  const lateMs = seenMs.sort((a, b) => a - b)[(seenMs.length - 1) >> 1]!;
+  // A majority of the other nodes must agree, but one keeps a verdict. The others may then send only heartbeats, which can keep step with
+  // the 100 ms of a CPU quota, and so always meet a running process.
+  const lateMs = seenMs.sort((a, b) => a - b).at(own.verdict === undefined ? (seenMs.length - 1) >> 1 : -1)!;
   let othersMs = 0;
   for (const { roundTrips } of others)
     for (const [peer, trip] of roundTrips) if (peer !== node) othersMs = Math.max(othersMs, trip.lateMs);
