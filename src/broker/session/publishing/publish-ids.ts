@@ -1,5 +1,5 @@
 import { utf8Decode } from '../../../lib/bytes.ts';
-import { digestOf } from '../../../lib/digest.ts';
+import { type Digest, digestOf } from '../../../lib/digest.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { retryNumberOf } from '../../../message/job-id.ts';
 import { JOB_STAGE, Stage, stageEntry } from '../../../message/job-stage.ts';
@@ -85,6 +85,7 @@ export function publishIdsOf(
   stage?: PublishId,
 ): PublishId[] | undefined {
   const ids: PublishId[] = [];
+  let last: { readonly content: string | Uint8Array; readonly digest: Digest } | undefined;
   for (const header of headers) {
     if (header === JOB_STAGE) {
       const entry = stage ?? retryStageOf(properties);
@@ -93,7 +94,10 @@ export function publishIdsOf(
     }
     const id = header === TRACKED_ID ? trackedIdOf(properties) : idIn(message, properties, header);
     const content = typeof id === 'string' ? id : id && contentOf(id);
-    if (content !== undefined) ids.push({ header, digest: digestOf(content) });
+    if (content === undefined) continue;
+    // A job is usually tracked and deduplicated by the same id.
+    if (last?.content !== content) last = { content, digest: digestOf(content) };
+    ids.push({ header, digest: last.digest });
   }
   return ids.length === 0 ? undefined : ids;
 }
