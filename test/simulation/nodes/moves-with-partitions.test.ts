@@ -56,32 +56,29 @@ async function takeAll(cluster: ShellCluster, count: number): Promise<number> {
 }
 
 // A later request finds the queue moved, and is refused.
-it.each([2, 5, 8, 11, 14])(
-  'a queue that gets partitions %i ms after it began to move loses nothing',
-  async delayMs => {
-    const cluster = await formed();
-    // Until then, all shards have leaders.
-    await cluster.world.run(1_000);
-    const publisher = await cluster.client('node-0');
-    await publisher.declare('q');
-    await publish(cluster, publisher, 0, 100);
-    const moved = move(cluster);
-    await cluster.world.run(delayMs);
-    expect(await cluster.world.answer('the parts are asked for', changePartitions(cluster, 3))).toMatchObject({
-      ok: true,
-    });
-    await cluster.world.answer('the queue has moved, or stays', moved);
-    await publish(cluster, publisher, 100, 100);
-    expect(await publisher.count('q')).toBe(200);
-    await restart(cluster);
-    expect(await (await cluster.client('node-1')).count('q')).toBe(200);
-    expect(await takeAll(cluster, 200)).toBe(200);
-    await cluster.world.until('the queue has three parts', () => recordOf(cluster).partCount === 3);
-    expect(recordOf(cluster).previous).toBeUndefined();
-    expect(await cluster.world.answer('one is asked for', changePartitions(cluster, 1))).toMatchObject({ ok: true });
-    await cluster.world.until('the queue has one part', () => recordOf(cluster).siblings?.length === 0);
-  },
-);
+it.each([2, 5, 8, 11, 14])('a queue that gets partitions %i ms after it began to move loses nothing', async delayMs => {
+  const cluster = await formed();
+  // Until then, all shards have leaders.
+  await cluster.world.run(1_000);
+  const publisher = await cluster.client('node-0');
+  await publisher.declare('q');
+  await publish(cluster, publisher, 0, 100);
+  const moved = move(cluster);
+  await cluster.world.run(delayMs);
+  expect(await cluster.world.answer('the parts are asked for', changePartitions(cluster, 3))).toMatchObject({
+    ok: true,
+  });
+  await cluster.world.answer('the queue has moved, or stays', moved);
+  await publish(cluster, publisher, 100, 100);
+  expect(await publisher.count('q')).toBe(200);
+  await restart(cluster);
+  expect(await (await cluster.client('node-1')).count('q')).toBe(200);
+  expect(await takeAll(cluster, 200)).toBe(200);
+  await cluster.world.until('the queue has three parts', () => recordOf(cluster).partCount === 3);
+  expect(recordOf(cluster).previous).toBeUndefined();
+  expect(await cluster.world.answer('one is asked for', changePartitions(cluster, 1))).toMatchObject({ ok: true });
+  await cluster.world.until('the queue has one part', () => recordOf(cluster).siblings?.length === 0);
+});
 
 /** 40a97abc decided such changes, so the data directories of its clusters have such records. */
 it('a queue with several partitions that has left messages in another shard is served whole', async () => {
