@@ -7,7 +7,7 @@ export interface Slowness {
   readonly cause: SlowCause;
   /** The time of its slow syncs or answers. */
   readonly lateMs: number;
-  /** The same time of the slowest other node. */
+  /** The time of the syncs or answers of the slowest other node. */
   readonly othersMs: number;
 }
 
