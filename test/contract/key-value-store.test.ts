@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, statSync, truncateSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, statSync, truncateSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -77,6 +77,27 @@ it('level replaces a MANIFEST that has grown, and keeps the batches of that time
   };
   await Promise.all([write(), write(), write()]);
   expect(await store.getMany(keys)).toEqual(keys);
+  await store.close();
+  await rm(directory, { recursive: true });
+});
+
+it('level is full while it finds no room to replace its MANIFEST', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'warren-level-'));
+  // The store knows a lack of room by the text of an error, and the error of reading this folder contains its name.
+  const obstacle = join(directory, 'disk quota exceeded.log');
+  const whileWaiting: boolean[] = [];
+  const room = async (isRetry: boolean): Promise<void> => {
+    if (!isRetry) return;
+    whileWaiting.push(store.isFull);
+    await rm(obstacle, { recursive: true });
+  };
+  const store = await LevelStore.open({ directory, ...LEVEL }, { room, failed: expect.fail, unreadable: expect.fail });
+  mkdirSync(obstacle);
+  truncateSync(join(directory, readdirSync(directory).find(name => name.startsWith('MANIFEST'))!), 5 * 1024 * 1024);
+  const key = Uint8Array.of(1);
+  await store.batch([{ type: 'put', key, value: key }], { sync: true });
+  await expect.poll(() => whileWaiting).toEqual([true]);
+  expect([await store.getMany([key]), store.isFull]).toEqual([[key], false]);
   await store.close();
   await rm(directory, { recursive: true });
 });

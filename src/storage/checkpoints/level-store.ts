@@ -100,7 +100,7 @@ export class LevelStore implements KeyValueStore {
     this.#manifest = { path, bytesMax: statSync(path).size + MANIFEST_GROWTH_BYTES_MAX };
   }
 
-  /** Whether the last write found no room, and is being repeated. */
+  /** Whether the last write or opening found no room, and is being repeated. */
   get isFull(): boolean {
     return this.#isFull;
   }
@@ -282,15 +282,18 @@ export class LevelStore implements KeyValueStore {
     const reopen = async (): Promise<void> => {
       await this.#level.close();
       const { location } = this.#level;
-      for (let isRetry = this.#isFull; !this.#isClosed; isRetry = true) {
-        if (isRetry) await this.#deps.room(true);
+      const wasFull = this.#isFull;
+      while (!this.#isClosed) {
+        if (this.#isFull) await this.#deps.room(true);
         try {
           // LevelDB would take a read error for the end of its log.
           for (const name of readdirSync(location)) if (name.endsWith('.log')) checkReadable(join(location, name));
           await this.#open();
+          this.#isFull = wasFull;
           return;
         } catch (error) {
-          if (isWithoutRoom(error as Error)) continue;
+          this.#isFull = isWithoutRoom(error as Error);
+          if (this.#isFull) continue;
           this.#failed(error as Error);
           return;
         }
