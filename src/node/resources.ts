@@ -96,8 +96,9 @@ async function openStore(config: Config, stored: StoredFormation, deps: DiskStor
   if (!stored.ok) return stored;
   const { logger } = deps;
   const { formation, directoryId } = stored.value;
+  const self = formation?.members.find(member => member.directoryId === directoryId)?.id;
   const opened = await DiskStore.open(
-    { directory: config.dataDir, id: directoryId, freeBytesMin: config.diskFreeBytesMin },
+    { directory: config.dataDir, id: directoryId, self, freeBytesMin: config.diskFreeBytesMin },
     deps,
   );
   if (!opened.ok) return opened;

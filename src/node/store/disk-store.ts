@@ -1,7 +1,9 @@
 import type { Clock } from '../../lib/clock.ts';
+import type { NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Failure, failed, type Result, succeeded } from '../../lib/result.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
+import { membersOf } from '../../raft/membership.ts';
 import { openLevel } from '../../storage/checkpoints/level-directory.ts';
 import { takeLock, type Unlock } from '../../storage/checkpoints/level-lock.ts';
 import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
@@ -25,6 +27,8 @@ export interface DiskStoreOptions {
   readonly directory: string;
   /** The id by which the cluster knows the directory. Undefined: it belongs to no cluster. */
   readonly id?: string | undefined;
+  /** The node that starts. It sets no key-value store aside that a group without other voters needs. */
+  readonly self?: NodeId | undefined;
   readonly freeBytesMin: number;
   /** See `GroupStoreDependencies`. */
   readonly isOffline?: boolean;
@@ -99,12 +103,17 @@ export class DiskStore extends GroupStore {
       await unlock?.();
       return { ok: false, error: unusableDirectory(options.directory, error as Error) };
     }
+    const journalDeps = { after: clock.after.bind(clock), failed };
     let level: LevelStore;
     try {
       unlock ??= await takeLock(lockOf(directory.path));
       const opened = await openLevel(
         { directory: directory.level, isLeftover: directory.isNew, mendsTables, ...LEVEL },
-        { failed, room: isRetry => room.available(isRetry) },
+        {
+          failed,
+          room: isRetry => room.available(isRetry),
+          whyKept: () => whyKept(directory, options.self, journalDeps),
+        },
       );
       if (opened.setAside !== undefined) logger.error({}, opened.setAside);
       for (const name of opened.mended) logger.error({}, `level/${name} was damaged; a copy is in ${name}.damaged`);
@@ -114,10 +123,7 @@ export class DiskStore extends GroupStore {
       await unlock?.();
       return levelRefusal(options.directory, error as Error);
     }
-    const opened = await openJournal(directory, {
-      after: (delayMs, callback) => clock.after(delayMs, callback),
-      failed,
-    });
+    const opened = await openJournal(directory, journalDeps);
     if (!opened.ok) {
       room.close();
       await level.close();
@@ -195,6 +201,26 @@ export class DiskStore extends GroupStore {
       );
   }
 }
+
+/** Only a leader can fill a replica again, so the only voter of a group depends on its own checkpoint (R16). */
+async function whyKept(
+  directory: DataDirectory,
+  self: NodeId | undefined,
+  deps: Parameters<typeof openDiskJournal>[1],
+): Promise<string | undefined> {
+  if (self === undefined) return undefined;
+  const opened = await openJournal(directory, deps, { isUnchanged: true });
+  if (!opened.ok) return opened.error;
+  await opened.value.journal.close();
+  const isNeeded = opened.value.groups.some(({ base, configurations }) => {
+    const voters = membersOf({ ...(configurations.at(-1) ?? base).membership, learners: [] });
+    return base.last.index > 0 && voters.length === 1 && voters[0] === self;
+  });
+  return isNeeded ? `no other node can send its data again; ${DAMAGE_ADVICE}` : undefined;
+}
+
+export const DAMAGE_ADVICE =
+  'nothing was removed: warren cluster recover shows what can be saved; see "A damaged key-value store" in docs/operate/recovery.md';
 
 export async function openJournal(
   directory: DataDirectory,

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeFormation, isCopy } from '../../cluster/metadata/formation.ts';
 import { type LastEntry, lastEntries, newestMs } from '../../cluster/recovery/last-entries.ts';
@@ -7,7 +8,7 @@ import { type Clock, SystemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { type Failure, failed, type Result, succeeded } from '../../lib/result.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
-import { acceptMended } from '../../storage/checkpoints/level-directory.ts';
+import { acceptMended, setAsideOf } from '../../storage/checkpoints/level-directory.ts';
 import { isReadOnly } from '../../storage/checkpoints/level-view.ts';
 import { DataDirectory, journalOf, levelOf } from '../../storage/files/data-directory.ts';
 import { watchChanges } from '../../storage/files/directory-changes.ts';
@@ -74,6 +75,11 @@ export async function workOnDisk<Report extends object>(
 ): Promise<Result<Report, string>> {
   const { dataDir } = config;
   const level = levelOf(dataDir);
+  if (existsSync(setAsideOf(level)))
+    logger.error(
+      {},
+      `${setAsideOf(level)} is not read, and may have data that is missing here: see "A damaged key-value store" in docs/operate/recovery.md`,
+    );
   const hasChanged = watchChanges(isReadOnly(level) ? [journalOf(dataDir), level] : []);
   const done = openAndWork(config, mode, logger, work);
   await Promise.allSettled([done]);

@@ -24,13 +24,14 @@ import { workOnDisk } from './recover.ts';
 
 /** The backup reports damage itself. */
 const SILENT: Logger = { info: () => {}, warn: () => {}, error: () => {} };
+const MODE = { isForReal: false, asCopy: true, mendsTables: true };
 
 /** Reads the directory for `work`, as it was at the last recovery point until `untilMs`. No file of the directory changes. */
 export const readStoppedCluster = <Report extends object>(
   { dataDir, untilMs }: { readonly dataDir: string; readonly untilMs: number | undefined },
   work: (cluster: StoppedCluster) => Promise<Report>,
 ) =>
-  workOnDisk<Report>({ dataDir }, { isForReal: false, asCopy: true }, SILENT, async (store, clock) => {
+  workOnDisk<Report>({ dataDir }, MODE, SILENT, async (store, clock) => {
     const standby = await inspectStandby(store, untilMs);
     if (!standby.ok && untilMs !== undefined) return failed(`--at needs a recovery point, but ${standby.error}`);
     if (standby.ok && untilMs !== undefined && untilMs > Math.max(standby.value.lastMs, clock.wallMs()))

@@ -7,7 +7,7 @@ import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
 import { viewLevel } from '../../storage/checkpoints/level-view.ts';
 import { DataDirectory, lockOf } from '../../storage/files/data-directory.ts';
 import type { JournalDriver } from '../../storage/journal/journal-driver.ts';
-import { LEVEL, levelRefusal, openJournal } from './disk-store.ts';
+import { DAMAGE_ADVICE, LEVEL, levelRefusal, openJournal } from './disk-store.ts';
 import { GroupStore, type GroupStoreDependencies } from './group-store.ts';
 
 interface UnchangedParts {
@@ -53,7 +53,7 @@ export class UnchangedStore extends GroupStore {
       unlock = await takeLockUnchanged(lockOf(path));
       const opened = await openLevel(
         { directory: view.directory, mendsTables, ...LEVEL },
-        { failed, room: async () => {} },
+        { failed, room: async () => {}, whyKept: async () => (mendsTables ? undefined : DAMAGE_ADVICE) },
       );
       for (const name of opened.mended) logger.error({}, `level/${name} is damaged`);
       level = opened.store;

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
@@ -15,7 +15,7 @@ import {
 import { mendedTable } from './level-table.ts';
 
 /**
- * Written into the store's directory by a node that could not read it. The next start sets the store aside, unless the reason
+ * Written into the store's directory by a node that could not read it. The next start treats the store as damaged, unless the reason
  * is a read error that has ended.
  */
 const UNREADABLE_FILE = 'unreadable';
@@ -28,6 +28,13 @@ interface OpenLevelOptions extends LevelStoreOptions {
   /** Whether the malformed parts of tables are dropped, instead of the whole store. The caller must find out what is missing, and then call `acceptMended`. */
   readonly mendsTables?: boolean;
 }
+
+interface OpenLevelDependencies extends Omit<LevelStoreDependencies, 'unreadable'> {
+  /** Called before a damaged store is set aside. If it returns a sentence, the store stays, and the opening fails with that sentence. */
+  readonly whyKept?: () => Promise<string | undefined>;
+}
+
+export const setAsideOf = (directory: string): string => `${directory}.damaged`;
 
 interface OpenedLevel {
   readonly store: LevelStore;
@@ -44,7 +51,7 @@ interface OpenedLevel {
  */
 export async function openLevel(
   options: OpenLevelOptions,
-  deps: Omit<LevelStoreDependencies, 'unreadable'>,
+  { whyKept, ...deps }: OpenLevelDependencies,
 ): Promise<OpenedLevel> {
   const { directory } = options;
   mkdirSync(directory, { recursive: true });
@@ -57,7 +64,9 @@ export async function openLevel(
   const damage = options.isLeftover ? leftoverIn(directory) : damageInDirectory(options);
   const opened = damage === undefined ? await tryOpen(directory, open) : failed(damage);
   if (opened.ok) return { store: opened.value, setAside: undefined, mended };
-  const aside = `${directory}.damaged`;
+  const kept = await whyKept?.();
+  if (kept !== undefined) throw new Error(`${opened.error}; ${kept}`);
+  const aside = setAsideOf(directory);
   rmSync(aside, { recursive: true, force: true });
   renameSync(directory, aside);
   mkdirSync(directory);
@@ -84,7 +93,8 @@ async function mendTables(directory: string, open: () => Promise<LevelStore>): P
     if (mended === undefined) continue;
     names.push(name);
     writeDurably(directory, UNREADABLE_FILE, utf8Encode(`${name} was damaged, and the recovery was not finished`));
-    if (!existsSync(join(directory, `${name}.damaged`))) writeDurably(directory, `${name}.damaged`, table);
+    const isKept = lstatSync(join(directory, name)).isSymbolicLink() || existsSync(join(directory, `${name}.damaged`));
+    if (!isKept) writeDurably(directory, `${name}.damaged`, table);
     writeDurably(directory, name, mended);
   }
   return names;

@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { groupId } from '../../../src/lib/ids.ts';
 import { stragglerKey } from '../../../src/storage/checkpoints/keyspace.ts';
 import { acceptMended, openLevel } from '../../../src/storage/checkpoints/level-directory.ts';
@@ -72,7 +72,9 @@ it.each<[string, number, (table: Buffer) => Buffer]>([
   if (isKept) writeFileSync(join(directory, 'unreadable'), 'Corruption: bad block type');
 
   const view = viewLevel(directory);
-  const shown = await lostIn(await open(view.directory, true)).finally(view.remove);
+  onTestFinished(view.remove);
+  const shown = await lostIn(await open(view.directory, true));
+  expect(readdirSync(view.directory).filter(one => one.endsWith('.damaged'))).toEqual([]);
   expect(shown).toHaveLength(count);
   expect(readFileSync(file).equals(damaged)).toBe(true);
   expect(await lostIn(await open(directory, true))).toEqual(shown);

@@ -49,7 +49,8 @@ describe('the store of a node', () => {
   const tryOpen = async (): Promise<OpenedStore> => {
     const logger = { info: () => {}, warn: () => {}, error: (_: object, text: string) => void errors.push(text) };
     const failed = (reason: string): void => void failures.push(reason);
-    const opened = await DiskStore.open({ directory, freeBytesMin: 0 }, { clock: new SystemClock(), logger, failed });
+    const options = { directory, self: nodeId(1), freeBytesMin: 0 };
+    const opened = await DiskStore.open(options, { clock: new SystemClock(), logger, failed });
     if (opened.ok) stores.push(opened.value);
     return opened;
   };
@@ -172,6 +173,23 @@ describe('the store of a node', () => {
     const { found, start: begun } = await start(await open());
     expect(found?.hardState).toEqual(HARD_STATE);
     expect(begun.from).toBe('a-leader');
+  });
+
+  it.each([
+    ['a start', () => change(/ldb$/, bytes => flip(bytes, bytes.length - 60, bytes.length))],
+    ['a running node', () => writeFileSync(join(level(), 'unreadable'), 'Corruption')],
+  ])('keeps the store of an only voter in which %s has found damage', async (_, damage) => {
+    await fill([nodeId(1)]);
+    damage();
+    for (let attempt = 0; attempt < 2; attempt++)
+      expect(await tryOpen()).toMatchObject({ error: expect.stringMatching(/Corruption.*warren cluster recover/) });
+    expect([existsSync(`${level()}.damaged`), filesLike(/ldb$/).length]).toEqual([false, 1]);
+  });
+
+  it('sets its store aside if another node is the only voter', async () => {
+    await fill([nodeId(2)]);
+    rmSync(join(level(), 'CURRENT'));
+    expect((await start(await open())).start.from).toBe('a-leader');
   });
 
   it('keeps one store that was set aside, and does without it from then on', async () => {

@@ -1,13 +1,25 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { decodeFormation } from '../../../../src/cluster/metadata/formation.ts';
+import { succeeded } from '../../../../src/lib/result.ts';
 import { type Config, parseConfig } from '../../../../src/node/config/config.ts';
 import { createLogger } from '../../../../src/node/log/logging.ts';
-import { type DiskRecovery, recoverCluster } from '../../../../src/node/store/recover.ts';
+import { promoteDataDirectory } from '../../../../src/node/store/failover.ts';
+import { type DiskRecovery, recoverCluster, workOnDisk } from '../../../../src/node/store/recover.ts';
+import { readStoppedCluster } from '../../../../src/node/store/stopped-cluster.ts';
 import { DIRECTORIES } from '../../../harness/nodes/stored-data.ts';
 
 let directory: string;
@@ -40,6 +52,45 @@ const everything = (): string[] =>
       const hash = found.isFile() ? createHash('sha256').update(readFileSync(file)).digest('hex') : '';
       return `${name} ${found.mtimeMs} ${hash}`;
     });
+
+describe('a damaged key-value store', () => {
+  const level = (): string => join(directory, 'warren-2/level');
+  const damage = (): void => {
+    const table = join(level(), '000005.ldb');
+    writeFileSync(table, readFileSync(table).subarray(0, -8));
+    writeFileSync(join(level(), 'unreadable'), 'Corruption');
+  };
+
+  it('gives a backup all that can be read, and stays as it is', async () => {
+    const read = () =>
+      readStoppedCluster({ ...configOf('warren-2'), untilMs: undefined }, async cluster => ({
+        rows: cluster.topology.queues().map(await cluster.queueRows()),
+        ...cluster.damage,
+      }));
+    const intact = await read();
+    expect(intact).toMatchObject({ value: { absentShards: 0 } });
+    damage();
+    const before = everything();
+    expect(await read()).toEqual(intact);
+    expect(everything()).toEqual(before);
+  });
+
+  it('makes a failover name the recovery', async () => {
+    damage();
+    const config = configOf('warren-2');
+    const found = await promoteDataDirectory(config, { isForReal: false, asCopy: false }, createLogger(config));
+    expect(found).toMatchObject({ error: expect.stringMatching(/Corruption.*warren cluster recover/) });
+  });
+
+  it('is named if a start has set it aside', async () => {
+    renameSync(level(), `${level()}.damaged`);
+    mkdirSync(level());
+    const errors: string[] = [];
+    const logger = { info() {}, warn() {}, error: (_: object, text: string) => void errors.push(text) };
+    await workOnDisk(configOf('warren-2'), { isForReal: false }, logger, async () => succeeded({}));
+    expect(errors).toEqual([expect.stringContaining(`${level()}.damaged is not read`)]);
+  });
+});
 
 describe('warren cluster recover', () => {
   it('tells the last entry of each shard, and changes no byte', async () => {
