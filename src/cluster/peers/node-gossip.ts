@@ -8,6 +8,7 @@ import {
   type ReportedTime,
   type Shortages,
 } from '../metadata/lease-frames.ts';
+import { PeerClock } from './peer-clock.ts';
 import type { Peers } from './peers.ts';
 
 export interface NodeGossipDependencies {
@@ -26,7 +27,7 @@ export const CLOCK_OFFSET_REPORTED_MS = 30_000;
 /** State that the nodes send each other with each renewal of their leases, and at once when it changes. */
 export class NodeGossip {
   readonly #deps: NodeGossipDependencies;
-  readonly #others = new Map<NodeId, Gossip & { readonly heardMs: number }>();
+  readonly #others = new Map<NodeId, Gossip & { readonly clock: PeerClock }>();
   /** The shortages that were sent last. A change is sent at once: under full load, the next regular message may come too late. */
   #lastReported: Shortages = { disk: false, memory: false };
   #isLeaving = false;
@@ -41,7 +42,9 @@ export class NodeGossip {
     const told = decodeGossip(payload);
     // Only the clock of a standby is of interest: its full disk must not stop publishers (R35).
     const gossip = this.#deps.peers.isStandby(from) ? { ...NO_NEWS, wallMs: told.wallMs } : told;
-    this.#others.set(from, { ...gossip, heardMs: this.#deps.clock.monotonicMs() });
+    const clock = this.#others.get(from)?.clock ?? new PeerClock();
+    clock.told(told.wallMs, this.#deps.clock.wallMs(), this.#deps.clock.monotonicMs());
+    this.#others.set(from, { ...gossip, clock });
     for (const time of gossip.times) this.#deps.times.told(from, time);
     this.#reconcile();
   }
@@ -99,7 +102,7 @@ export class NodeGossip {
     for (const node of nodes) {
       const gossip = this.#others.get(node);
       if (node === self) clocks.push(clock.wallMs());
-      else if (gossip !== undefined) clocks.push(gossip.wallMs + nowMs - gossip.heardMs);
+      else if (gossip !== undefined) clocks.push(nowMs + gossip.clock.offsetMs);
     }
     return clocks;
   }

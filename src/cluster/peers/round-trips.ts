@@ -11,6 +11,8 @@ const writer = new ByteWriter(16);
  * which either message waited for an event loop.
  */
 export class RoundTrips extends Waits {
+  /** Undefined before the first round trip. */
+  latestMs: number | undefined;
   /** The shortest round trip since `takeShortestMs`. */
   #shortestMs = Number.POSITIVE_INFINITY;
   #sentMs = Number.NEGATIVE_INFINITY;
@@ -36,6 +38,7 @@ export class RoundTrips extends Waits {
     const tookMs = Math.max(0, nowMs - reader.f64());
     if (!Number.isFinite(tookMs)) return;
     this.#shortestMs = Math.min(this.#shortestMs, tookMs);
+    this.latestMs = tookMs;
     this.add(tookMs);
   }
 

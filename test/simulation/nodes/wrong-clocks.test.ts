@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { findProblems, problemsIn } from '../../../src/admin/collect/problems.ts';
+import { keyOf } from './network.ts';
 import { Operator, SITE, untilFollowed } from './operator.ts';
 import { ShellCluster, type ShellClusterOptions } from './shell-cluster.ts';
 
@@ -59,4 +60,30 @@ it('names a standby with a wrong clock, and does not switch over while that cloc
   standby.clock.wallAheadMs = 0;
   await world.run(2_000);
   expect(await world.answer('the switchover', operator.planned('node-0'))).toMatchObject({ ok: true });
+});
+
+it('takes late gossip for no jump of the clocks', async () => {
+  const cluster = await withClocks([]);
+  const { world, network } = cluster;
+  const { clock, cluster: node } = cluster.node('node-0');
+  await world.run(8_000);
+  let earlyMs = 0;
+  for (let lateMs = 100; lateMs <= 1_600; lateMs += 100) {
+    for (const other of cluster.names) network.slowLinks.set(keyOf('node-0', other), lateMs);
+    await world.run(300);
+    earlyMs = Math.max(earlyMs, clock.wallMs() - node!.members.latestWallMs());
+  }
+  expect({ earlyMs, jumps: cluster.log.filter(line => line.includes('jumped')) }).toEqual({ earlyMs: 0, jumps: [] });
+});
+
+it.each([
+  [700, 0],
+  [0, 150],
+])('begins a delay at the right time on a node that is %i ms ahead and %i ms away', async (aheadMs, awayMs) => {
+  const cluster = await withClocks([aheadMs]);
+  for (const other of cluster.names) cluster.network.slowLinks.set(keyOf('node-0', other), awayMs);
+  await cluster.world.run(12_000);
+  const longerMs = cluster.node('node-0').cluster!.members.latestWallMs() - cluster.node('node-1').clock.wallMs();
+  expect(longerMs).toBeGreaterThanOrEqual(0);
+  expect(longerMs).toBeLessThan(20);
 });
