@@ -26,6 +26,8 @@ type Second = Omit<Report, 'verdict'>;
 export interface SlowWatchDependencies {
   readonly self: NodeId;
   readonly peers: Peers;
+  /** Whether shards have several replicas. If not, no other node can lead them, and an idle disk is no measure for a busy one. */
+  readonly isReplicated: boolean;
   readonly store: Pick<NodeStore, 'syncs' | 'unfinishedWork'>;
   readonly clock: Pick<Pulse, 'monotonicMs' | 'lateMs' | 'hurry'>;
   /** Returns the CPU time of the process since its start. */
@@ -84,7 +86,7 @@ export class SlowWatch {
 
   /** Called with the regular gossip, on whose messages the report rides. */
   tell(): void {
-    const { self, clock, peers } = this.#deps;
+    const { self, clock, peers, isReplicated } = this.#deps;
     const nowMs = clock.monotonicMs();
     const nodes = [...peers.nodes()];
     for (const node of nodes) peers.timestamp(node, 'control');
@@ -92,7 +94,7 @@ export class SlowWatch {
     this.#secondMs = nowMs;
     const measured = this.#endSecond(nowMs, nodes);
     this.#reports.set(self, { ...measured, verdict: this.#own?.cause });
-    const verdict = this.#judgement.judge(nowMs, this.#reports);
+    const verdict = isReplicated ? this.#judgement.judge(nowMs, this.#reports) : undefined;
     // A node of an earlier release would give the leaders back at once.
     this.#decided(nodes.every(node => peers.roundTrips(node) !== undefined) ? verdict : undefined);
     const report = { ...measured, verdict: this.#own?.cause };

@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
 import { slowNodeOf, slowNodeProblem } from '../../../src/admin/collect/slow-node.ts';
 import { keyOf } from './network.ts';
-import { ShellCluster } from './shell-cluster.ts';
+import { ShellCluster, type ShellClusterOptions } from './shell-cluster.ts';
 import { SICKNESSES, sicken } from './sicknesses.ts';
 import { SteadyClient } from './steady-client.ts';
 
 /** `sick` leads group 0 and the queue, which a client of another node uses. */
-async function scene() {
-  const cluster = await ShellCluster.formed();
+async function scene(options?: ShellClusterOptions) {
+  const cluster = await ShellCluster.formed(options);
   await cluster.world.run(10_000);
   const sick = cluster.leaderOf()!.name;
   const [healthy, third] = cluster.names.filter(name => name !== sick) as [string, string];
@@ -77,4 +77,13 @@ it('a node that is 30 ms away is not slow', async () => {
   for (const other of cluster.names) cluster.network.slowLinks.set(keyOf(sick, other), 30);
   await world.run(15_000);
   expect([leader(), slow()]).toEqual([sick, []]);
+});
+
+it('the only node that writes is not slow if shards have one replica', async () => {
+  const { cluster, world, slow } = await scene({
+    change: given => ({ ...given, metadata: { ...given.metadata, replicasPerShard: 1 } }),
+  });
+  for (const name of cluster.names) sicken(cluster, SICKNESSES['a slow disk'], () => name);
+  await world.run(8_000);
+  expect(slow()).toEqual([]);
 });
