@@ -84,7 +84,7 @@ export function countQueue(state: ShardState, command: CommandOf<'count'>): Outc
 export function deleteQueueIf(state: ShardState, command: CommandOf<'delete-queue'>): Outcome {
   const queue = state.queues.get(command.queue);
   if (!queue) return { kind: 'no-such-queue' };
-  if (command.ifUnused && queue.consumerCount > 0) return { kind: 'in-use' };
+  if (command.ifUnused && (queue.consumerCount > 0 || queue.firstLeased !== undefined)) return { kind: 'in-use' };
   if (command.ifEmpty && queue.messages.waiting + queue.messages.delayed > 0) return { kind: 'not-empty' };
   // The new shard deletes the queue, and then the leader of this one ends its partition.
   if (queue.isSealed) return { kind: 'deleted', messages: queue.messages.waiting + queue.messages.delayed };
