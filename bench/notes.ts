@@ -6,10 +6,10 @@
 import { ByteWriter } from '../src/lib/bytes.ts';
 import { consumerId, incarnation, nodeId, queueId } from '../src/lib/ids.ts';
 import { NEWEST_VERSION } from '../src/lib/versions.ts';
+import { NOTES_MAX } from '../src/message/note-limits.ts';
 import { writeCommand } from '../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../src/queue/commands/command-writers.ts';
 import { writeBatch, writePayloadHeader } from '../src/queue/commands/entry-codec.ts';
-import { NOTES_MAX } from '../src/queue/commands/limits.ts';
 import { ShardMachine } from '../src/queue/shard-machine.ts';
 import { ShardState } from '../src/queue/state/shard-state.ts';
 

@@ -115,3 +115,25 @@ it('drops oversized progress and results of AMQP or plain gRPC, and ends their j
   for (const handle of handles)
     await expect.poll(() => handle.status()).toMatchObject({ state: 'done', attempts: 1, reason });
 });
+
+it('names the limit when progress is refused, to the client or in the log', async () => {
+  const limit = 'at most 250000 in a shard';
+  const channel = await (await cluster.connect('guest')).createConfirmChannel();
+  // A stream refuses progress as a full shard does.
+  await channel.assertQueue('refusing', { arguments: { 'x-queue-type': 'stream' } });
+  channel.sendToQueue('refusing', Buffer.from('a'));
+  await channel.prefetch(1);
+  await new Promise(resolve => channel.consume('refusing', resolve, { arguments: { 'x-stream-offset': 'first' } }));
+  channel.sendToQueue('amq.progress.1', Buffer.from('1'));
+  await expect(channel.waitForConfirms()).rejects.toThrow('nacked');
+  expect(cluster.warnings).toContainEqual(expect.stringContaining(limit));
+
+  const jobs = await warren.jobs('ended');
+  await jobs.publish(1);
+  for await (const message of jobs.queue.consume()) {
+    message.ack();
+    await jobs.job(message.messageId!).result();
+    await expect(message.saveProgress(1)).rejects.toThrow(limit);
+    break;
+  }
+});

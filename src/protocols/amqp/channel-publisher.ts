@@ -1,8 +1,9 @@
-import { NOTES_BYTES_MAX, type PublishResult } from '../../broker/port/broker.ts';
+import type { PublishEnd, PublishResult } from '../../broker/port/broker.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { numberIn } from '../../message/delay-header.ts';
 import { oversizedResult } from '../../message/dropped-result.ts';
 import { isPercent, PERCENT } from '../../message/note-headers.ts';
+import { NOTES_BYTES_MAX, PROGRESS_REFUSAL } from '../../message/note-limits.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../message/properties.ts';
 import { publishNumberIn, wayIn } from '../../message/publish-header.ts';
 import { decodeText } from '../../message/text.ts';
@@ -174,11 +175,19 @@ export class ChannelPublisher {
 
   /** An error would close the channel, and so repeat all of its jobs. */
   #dropProgress(bytes: number): undefined {
-    if (!this.#hasDroppedProgress)
-      this.#context.warn(`the progress of a job is dropped: it has ${bytes} bytes; at most ${NOTES_BYTES_MAX}`);
-    this.#hasDroppedProgress = true;
+    this.#warnOfProgress(`it has ${bytes} bytes; at most ${NOTES_BYTES_MAX}`);
     const sequence = this.#confirms?.take();
     if (sequence !== undefined) this.rejected(sequence, sequence);
+  }
+
+  #progressEnded(end: PublishEnd): void {
+    if (end === 'refused') this.#warnOfProgress(PROGRESS_REFUSAL);
+  }
+
+  /** `basic.nack` has no text. */
+  #warnOfProgress(why: string): void {
+    if (!this.#hasDroppedProgress) this.#context.warn(`the progress of a job is dropped: ${why}`);
+    this.#hasDroppedProgress = true;
   }
 
   #complete(): AmqpError | undefined {
@@ -213,7 +222,7 @@ export class ChannelPublisher {
     if (this.#transaction !== undefined) return this.#hold(this.#transaction);
     publish.sequence = this.#confirms === undefined ? 0 : this.#confirms.take();
     if (this.#isMandatory) this.#keep(publish);
-    const result = this.#context.session.publish(publish);
+    const result = this.#context.session.publish(publish, about?.note && this.#progressEnded.bind(this));
     return result === 'routed' ? undefined : this.#notRouted(publish, this.#isMandatory, result);
   }
 

@@ -1,4 +1,5 @@
 import { equal } from 'node:assert';
+import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { Code, Key } from '../../../src/protocols/stream/spec.ts';
 import { HELLO_BYTES, RawClient, spoken } from '../clients/raw-amqp-client.ts';
@@ -160,12 +161,13 @@ export const queueLimits = (records: number): Limits => ({
     fill: streamNames(publishAs, Key.queryPublisherSequence, (_, count) => `${count} are known`),
   },
   progress: {
-    answer: /basic.nack/,
+    answer: /basic.nack.*at most 250000 in a shard/,
     configuration: 'shardsPerNode: 1',
     async fill(node) {
       for (const name of ['full', 'beyond']) await must(node, ...declaration(name));
       for (let done = 0; done < 250_000; done += BATCH) equal(await saveProgress(node, 'full', BATCH), 'basic.ack');
-      return () => saveProgress(node, 'beyond', 1);
+      const logged = () => /the progress of a job is dropped.*/.exec(readFileSync(node.logFile, 'utf8'))?.[0];
+      return async () => `${await saveProgress(node, 'beyond', 1)} ${await eventually('a warning', logged)}`;
     },
   },
   'dead-letters': {
