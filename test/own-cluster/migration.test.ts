@@ -1,4 +1,7 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { once } from 'node:events';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
@@ -178,4 +181,25 @@ it('moves a job queue that was declared after the first begin, and says when def
   expect((await migrate('status')).text).toContain('not all definitions are copied');
   expect(await migrate('begin')).toEqual({ code: 0, text: expect.not.stringMatching(/payments|may move now/) });
   await expectJobsToRun(await clientOf(here.ports[0]!), 'payments');
+});
+
+it('shows the status with a warning if the other broker fails to export its definitions', async () => {
+  let isSlow = false;
+  const proxy = createServer(({ url: path, headers }, response) => {
+    if (isSlow && path === '/api/definitions') return void response.writeHead(504).end();
+    request(other[2]!, { path, headers }, answer =>
+      answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+    ).end();
+  });
+  onTestFinished(() => void proxy.close());
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  const { port } = proxy.address() as AddressInfo;
+  expect(await migrate('begin', '--from', other[0]!, '--management', `http://127.0.0.1:${port}`)).toMatchObject({
+    code: 0,
+  });
+  isSlow = true;
+  expect(await migrate('status')).toEqual({
+    code: 0,
+    text: expect.stringMatching(/orders.*warning: the definitions were not compared: .* 504/s),
+  });
 });

@@ -1,10 +1,10 @@
 import { SystemClock } from '../../lib/clock.ts';
 import { printable } from '../../lib/printable.ts';
-import { succeeded } from '../../lib/result.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { FlagSpec, Given } from '../lib/arguments.ts';
-import { type Command, EXIT_OK, print } from '../lib/command.ts';
+import { type Command, EXIT_OK, inform, print } from '../lib/command.ts';
 import { JSON_FLAG, OBJECT_FLAG } from '../lib/list-command.ts';
 import { readPassword } from '../lib/passwords.ts';
 import { type Column, jsonTable, sortRows, textTable } from '../lib/table.ts';
@@ -100,7 +100,10 @@ async function status({ flags }: Given): Promise<number> {
     const { old } = sidesOf(client, move);
     const clients = await old.clients(move.vhost);
     print(`${textTable(COLUMNS, rows)}\n\n${nextForAll(rows, printable(old.name), clients.length)}\n`);
-    if (await isAnyUncopied(client, move)) print(`But ${UNCOPIED}.\n`);
+    // An export needs more permissions and more time than the table.
+    const uncopied = await isAnyUncopied(client, move).then(succeeded, failed);
+    if (!uncopied.ok) inform(`warning: the definitions were not compared: ${(uncopied.error as Error).message}`);
+    else if (uncopied.value) print(`But ${UNCOPIED}.\n`);
     return EXIT_OK;
   });
 }
