@@ -65,6 +65,15 @@ it.each([400, 1_280])('scrolls only the content, at a width of %d pixels', async
   await page.close();
 });
 
+it.each([400, 1_280])('keeps the figures of a node in its card, at a width of %d pixels', async width => {
+  const page = await test.open('/nodes');
+  await page.setViewportSize({ width, height: 600 });
+  const card = page.getByRole('article').first();
+  await card.getByText(/^pay\.dlq: .* for waiting messages/).waitFor();
+  await expect.poll(() => card.evaluate(box => box.scrollWidth - box.clientWidth)).toBe(0);
+  await page.close();
+});
+
 it('names pages in the title of the tab', async () => {
   const page = await test.open('/');
   for (const [hash, title] of Object.entries({

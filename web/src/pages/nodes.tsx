@@ -84,7 +84,8 @@ function NodeCard({ name, isUp, address, zone, slow, row, period, leads, ports, 
   return (
     <article class={isUp ? 'node' : 'node down'}>
       <h2>
-        <span class={isUp ? 'dot good' : 'dot bad'} /> {name}
+        <span class={isUp ? 'dot good' : 'dot bad'} /> {name}{' '}
+        {slow !== '' && <Mark kind="bad">slow {slow === 'cpu' ? 'CPU' : slow}</Mark>}
         <small>{isUp ? row?.uptime !== undefined && `up for ${duration(row.uptime)}` : 'does not answer'}</small>
       </h2>
       {!isUp && (
@@ -106,9 +107,7 @@ function NodeCard({ name, isUp, address, zone, slow, row, period, leads, ports, 
               </>
             )}
             <dt>Leads</dt>
-            <dd>
-              {plural(leads, 'shard')} {slow !== '' && <Mark kind="bad">slow {slow === 'cpu' ? 'CPU' : slow}</Mark>}
-            </dd>
+            <dd>{plural(leads, 'shard')}</dd>
           </dl>
           <details>
             <summary>Ports</summary>

@@ -42,59 +42,39 @@ export function Resources({ of: row, period }: { readonly of: NodeRow; readonly 
         </small>
       </p>
       <Chart title="Memory" {...memory} format={bytes} />
-      {row.mem_by_kind && <MemoryTable all={row.mem_by_kind} queues={row.mem_largest_queues ?? []} />}
+      {row.mem_by_kind && <QueueMemory all={row.mem_by_kind} queues={row.mem_largest_queues ?? []} />}
     </>
   );
 }
 
 const KINDS = [
-  ['messages', 'Waiting messages'],
-  ['streams', 'Streams'],
-  ['histories', 'Histories'],
-  ['states', 'Job states'],
-  ['results', 'Results'],
-  ['ids', 'Deduplication ids'],
+  ['messages', 'waiting messages'],
+  ['streams', 'streams'],
+  ['histories', 'histories'],
+  ['states', 'job states'],
+  ['results', 'results'],
+  ['ids', 'deduplication ids'],
 ] as const;
 
-interface MemoryTableProps {
+const kindsIn = (use: MemoryUse): string =>
+  KINDS.flatMap(([kind, title]) => (use[kind] > 0 ? `${bytes(use[kind])} for ${title}` : [])).join(', ') || 'none';
+
+interface QueueMemoryProps {
   readonly all: MemoryUse;
   readonly queues: NonNullable<NodeRow['mem_largest_queues']>;
 }
 
 /** The memory of all queues on a node, and of the largest ones. */
-function MemoryTable({ all, queues }: MemoryTableProps) {
-  const cells = (use: MemoryUse) =>
-    KINDS.map(([kind, title]) => (
-      <td key={kind} data-title={title}>
-        {bytes(use[kind])}
-      </td>
-    ));
+function QueueMemory({ all, queues }: QueueMemoryProps) {
   return (
-    <table class="plain stacks">
-      <thead>
-        <tr>
-          <th>Memory of</th>
-          {KINDS.map(([kind, title]) => (
-            <th key={kind}>{title}</th>
-          ))}
-        </tr>
-      </thead>
-      <tbody>
-        <tr>
-          <td>
-            <b>All queues</b>
-          </td>
-          {cells(all)}
-        </tr>
-        {queues.map(queue => (
-          <tr key={`${queue.vhost} ${queue.name}`}>
-            <td class="value">
-              {queue.name} {queue.vhost !== '/' && <small>{queue.vhost}</small>}
-            </td>
-            {cells(queue)}
-          </tr>
-        ))}
-      </tbody>
-    </table>
+    <p>
+      <b>Memory of queues:</b> {kindsIn(all)}
+      {queues.map(queue => (
+        <small key={`${queue.vhost} ${queue.name}`}>
+          <span class="value">{queue.name}</span>
+          {queue.vhost !== '/' && ` in ${queue.vhost}`}: {kindsIn(queue)}
+        </small>
+      ))}
+    </p>
   );
 }
