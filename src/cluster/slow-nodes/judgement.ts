@@ -41,6 +41,8 @@ const CURED_MS = (SECONDS_KEPT + 3) * 1_000;
 /** The measurements of one node, each as `lastingMs` of its seconds. */
 export interface Report {
   readonly syncMs: number;
+  /** The same for its worst second. */
+  readonly worstSyncMs: number;
   /** The lateness of its timers. */
   readonly stallMs: number;
   /** The most CPU time that it has used between two ticks: see `workWhileStalledMs`. */
@@ -94,8 +96,10 @@ function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slow
   return { cause: isStalled ? 'cpu' : 'network', lateMs, othersMs };
 }
 
-function lateSyncs({ syncMs: lateMs, stallMs }: Report, others: readonly Report[]): Slowness | undefined {
-  const othersMs = Math.max(...others.map(({ syncMs }) => syncMs));
+function lateSyncs({ syncMs: lateMs, stallMs, verdict }: Report, others: readonly Report[]): Slowness | undefined {
+  // Shared storage stalls all nodes at once. Their seconds begin at different times, so one of them counts a third late second first.
+  const sharedMs = verdict === undefined ? Math.min(...others.map(({ worstSyncMs }) => worstSyncMs)) : 0;
+  const othersMs = Math.max(sharedMs, ...others.map(({ syncMs }) => syncMs));
   // A sync also takes long if the whole process stands still.
   return lateMs > 2 * stallMs ? { cause: 'disk', lateMs, othersMs } : undefined;
 }

@@ -15,13 +15,15 @@ const SECOND_MS = 800;
 const ms = number('f64');
 const reportFrame: Layout<Report> = record({
   syncMs: ms,
+  worstSyncMs: ms,
   stallMs: ms,
   workMs: ms,
   roundTrips: map('u16', number<NodeId>('u48'), record({ lateMs: ms, shortestMs: ms })),
   verdict: oneOf([undefined, ...SLOW_CAUSES]),
 });
 
-type Second = Omit<Report, 'verdict'>;
+type Measurements = Omit<Report, 'verdict'>;
+type Second = Omit<Measurements, 'worstSyncMs'>;
 
 export interface SlowWatchDependencies {
   readonly self: NodeId;
@@ -112,7 +114,7 @@ export class SlowWatch {
   }
 
   /** Returns the measurements of the last seconds. */
-  #endSecond(nowMs: number, nodes: readonly NodeId[]): Second {
+  #endSecond(nowMs: number, nodes: readonly NodeId[]): Measurements {
     const { peers, store } = this.#deps;
     const seconds = this.#seconds;
     if (this.#writing !== undefined) store.syncs.addUnfinished(nowMs - this.#writingSinceMs);
@@ -132,7 +134,13 @@ export class SlowWatch {
       roundTrips.set(node, { lateMs: lastingMs(trips.map(trip => trip.lateMs)), shortestMs });
     }
     const lasting = (what: 'syncMs' | 'stallMs'): number => lastingMs(seconds.map(second => second[what]));
-    return { syncMs: lasting('syncMs'), stallMs: lasting('stallMs'), workMs: workWhileStalledMs(seconds), roundTrips };
+    return {
+      syncMs: lasting('syncMs'),
+      worstSyncMs: Math.max(...seconds.map(second => second.syncMs)),
+      stallMs: lasting('stallMs'),
+      workMs: workWhileStalledMs(seconds),
+      roundTrips,
+    };
   }
 
   #decided(verdict: SlowNode | undefined): void {

@@ -18,16 +18,20 @@ function reportsOf(...nodes: readonly Health[]) {
           const shortestMs = own.farMs + farMs;
           return [id, { shortestMs, lateMs: shortestMs + own.lateMs + lateMs }] as const;
         });
-      return [own.id, { syncMs: 2, stallMs: 0, workMs: 5, verdict: undefined, ...own, roundTrips: new Map(trips) }];
+      const usual = { syncMs: 2, worstSyncMs: own.syncMs ?? 2, stallMs: 0, workMs: 5, verdict: undefined };
+      return [own.id, { ...usual, ...own, roundTrips: new Map(trips) }];
     }),
   );
 }
 
 const PAUSED = { lateMs: 400, stallMs: 380, syncMs: 400 };
 const DISK = { syncMs: 100 };
+const HICCUP = { worstSyncMs: 100 };
 
 it.each<[string, Health[]]>([
   ['disk', [DISK, {}, {}]],
+  ['disk', [DISK, HICCUP, {}]],
+  ['disk', [{ ...DISK, verdict: 'disk' }, HICCUP, HICCUP]],
   ['cpu', [PAUSED, {}, {}]],
   ['cpu', [PAUSED, DISK, {}, {}, {}]],
   ['cpu', [{ ...PAUSED, workMs: 60, farMs: 15 }, { farMs: 15 }, { farMs: 15 }]],
@@ -40,6 +44,7 @@ it.each<[string, Health[]]>([
 it.each<[string, Health[]]>([
   ['all are busy', [{ lateMs: 200 }, { lateMs: 60 }, { lateMs: 60 }]],
   ['all disks are slow', [DISK, { syncMs: 40 }, { syncMs: 40 }]],
+  ['shared storage has stalled, and one node has counted a third second first', [DISK, HICCUP, HICCUP]],
   ['all are far apart', [{ farMs: 200 }, { farMs: 50 }, { farMs: 50 }]],
   ['one is 30 ms away', [{ farMs: 60 }, {}, {}]],
   ['one works hard', [{ lateMs: 150, stallMs: 100, workMs: 140 }, {}, {}]],
