@@ -42,6 +42,8 @@ export class Pulse implements Clock {
   #passedMs = 0;
   #dueMs = 0;
   #lateMs = 0;
+  /** The time that the timers of the last finished beat took. */
+  #tookMs = 0;
   #isBeating = false;
   #cancel: () => void = () => {};
 
@@ -91,9 +93,9 @@ export class Pulse implements Clock {
     if (this.monotonicMs() - this.#passedMs >= this.#options.stepMs / 2) this.#beat();
   }
 
-  /** The time by which the latest steps were taken too late. */
+  /** The time by which the latest steps were taken too late. It includes a pause within the beat before, which has postponed them. */
   get lateMs(): number {
-    return this.#lateMs;
+    return this.#lateMs + Math.max(0, this.#tookMs - this.#options.stepMs);
   }
 
   get isIdle(): boolean {
@@ -125,6 +127,7 @@ export class Pulse implements Clock {
     this.#isBeating = true;
     for (const timer of this.#timers) if (timer.dueAt <= this.#steps) this.#run(timer);
     this.#isBeating = false;
+    this.#tookMs = this.monotonicMs() - nowMs;
     this.#scheduleBeat();
   }
 

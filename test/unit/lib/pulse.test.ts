@@ -65,6 +65,15 @@ describe('Pulse', () => {
     expect(runs.at(-1)).toEqual(['tick', 700, 5]);
   });
 
+  it('reports a pause within a timer as the lateness of the next steps', () => {
+    const latenesses: number[] = [];
+    pulse.every(50, () => {
+      if (latenesses.push(pulse.lateMs) === 1) clock.advance(400);
+    });
+    clock.advance(800);
+    expect(latenesses.slice(0, 3)).toEqual([0, 350, 0]);
+  });
+
   it('does not count the time for which the event loop stood still', () => {
     let standsStill = true;
     pulse = new Pulse(
