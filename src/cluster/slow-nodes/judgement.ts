@@ -85,14 +85,15 @@ function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slow
     const { lateMs = 0, shortestMs = 0 } = roundTrips.get(node) ?? {};
     return lateMs - Math.min(shortestMs, DISTANCE_MS_MAX);
   });
-  // A majority of the other nodes must agree, but one keeps a verdict. The others may then send only heartbeats, which can keep step with
-  // the 100 ms of a CPU quota, and so always meet a running process.
-  const lateMs = seenMs.sort((a, b) => a - b).at(own.verdict === undefined ? (seenMs.length - 1) >> 1 : -1)!;
+  const isStalled = own.stallMs > LATE_MS_MIN / 2 && others.every(({ stallMs }) => own.stallMs > 2 * stallMs);
+  // A node that sends only heartbeats or gossip can keep step with regular pauses, as those of a CPU quota, and always meet a running process.
+  // So one other node is enough to keep a verdict, or to confirm the node's own timers. Otherwise, a majority of them must agree.
+  const needsMajority = own.verdict === undefined && !isStalled;
+  const lateMs = seenMs.sort((a, b) => a - b).at(needsMajority ? (seenMs.length - 1) >> 1 : -1)!;
   let othersMs = 0;
   for (const { roundTrips } of others)
     for (const [peer, trip] of roundTrips) if (peer !== node) othersMs = Math.max(othersMs, trip.lateMs);
   if (lateMs <= othersMs + BUSY_TURNS * own.workMs) return undefined;
-  const isStalled = own.stallMs > LATE_MS_MIN / 2 && others.every(({ stallMs }) => own.stallMs > 2 * stallMs);
   return { cause: isStalled ? 'cpu' : 'network', lateMs, othersMs };
 }
 

@@ -60,6 +60,16 @@ it('blames no node for one bad link', () => {
   expect(suspectIn(reports)).toBeUndefined();
 });
 
+it('finds pauses that one other node misses, but none that both miss', () => {
+  const reports = reportsOf(PAUSED, {}, {});
+  const missedBy = (id: number) => {
+    reports.get(nodeId(id))!.roundTrips.set(nodeId(1), { shortestMs: 0, lateMs: 0 });
+    return suspectIn(reports);
+  };
+  expect(missedBy(2)).toMatchObject({ node: 1, cause: 'cpu' });
+  expect(missedBy(3)).toBeUndefined();
+});
+
 /** Returns a function that lets seconds pass, and counts those in which each of three nodes led nothing. */
 function threeNodes() {
   const judges = [1, 2, 3].map(id => new Judgement(nodeId(id)));
