@@ -9,7 +9,7 @@ import { SeededRandom } from '../../src/lib/random.ts';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { NightReceipts } from '../harness/load/night-receipts.ts';
-import { NightShop } from '../harness/load/night-shop.ts';
+import { CELERY_PACKAGE, NightShop } from '../harness/load/night-shop.ts';
 import { buildCommit, makeBuild, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
@@ -21,7 +21,7 @@ import { delay, eventually } from '../harness/waiting.ts';
  * Three nodes and a standby run the shop of `night-shop.ts`. They are upgraded from the previous release, and then get a stall, a kill or a
  * restart in each minute, and a backup just before every third fault. The faults come in the same order every ten minutes, so that the sizes
  * of the nodes can be compared. One node is only stalled: a leak in a process shows there. Growth is judged from 60 minutes on.
- * After the upgrade, they also have the job queue of `night-receipts.ts`.
+ * They also have the job queue of `night-receipts.ts`. Half of all workers stay with the previous release.
  * Nothing else may fill the disk of the temporary folder meanwhile, or `warren status` warns of it.
  *
  *   npm run long -- night [--minutes 60] [--seed N]
@@ -216,7 +216,7 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
   }
   const isNearFault = (atMs: number): boolean =>
     outages.some(({ fromMs, untilMs }) => atMs > fromMs - NEAR_FAULT_MS && atMs < untilMs + NEAR_FAULT_MS);
-  const account = [...(await receipts.close(isNearFault)), ...(await shop.close(isNearFault))];
+  const account = [...(await receipts.close(isNearFault, startMs)), ...(await shop.close(isNearFault))];
   await standbyCaughtUp(cluster);
   progress(await warrenAt(cluster, PRIMARY[0]!, 'status'));
   const [left, logged] = [await problemsOf(cluster), loggedErrors(cluster)];
@@ -242,7 +242,8 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
   tell(`seed ${values.seed}; after the upgrade, ${lasting} is only stalled`);
   const builds = mkdtempSync(join(tmpdir(), 'warren-builds-'));
   process.once('exit', () => rmSync(builds, { recursive: true, force: true }));
-  const earlier = buildCommit(join(builds, 'earlier'), PREVIOUS_RELEASE);
+  const root = join(builds, 'earlier');
+  const earlier = buildCommit(root, PREVIOUS_RELEASE, CELERY_PACKAGE);
   const present = makeBuild(join(builds, 'present'), [SMALL_BODY_CACHE]);
   programs.set('command', earlier);
   const database = await OwnDatabase.start('postgresql');
@@ -260,10 +261,10 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
     cluster.addNode('standby: true');
     await standbyCaughtUp(cluster);
     // A worker that knows the lasting node soon stays there, and never loses its connection again.
-    await shop.open(database, [PRIMARY, PRIMARY.filter(name => name !== lasting)]);
+    await shop.open(database, [{ nodes: PRIMARY, root }, { nodes: PRIMARY.filter(name => name !== lasting) }]);
+    await receipts.open(cluster, PRIMARY, { earlier, present });
     tell(`the shop is open, in ${cluster.directory}; MiB are held/resident/journal/other files of each node`);
     await upgrade(cluster, shop, present);
-    await receipts.open(cluster, PRIMARY);
     const criteria = await run(cluster, shop);
     hasPassed = criteria.every(({ holds }) => holds);
     return criteria;

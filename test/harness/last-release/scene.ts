@@ -1,7 +1,5 @@
-import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import type * as Client from '../../../src/client/client.ts';
 import { HttpTestClient } from '../clients/http-client.ts';
+import { clientOf } from '../nodes/builds.ts';
 import type { ClusterNode } from '../nodes/warren-cluster.ts';
 import { eventually } from '../waiting.ts';
 
@@ -32,7 +30,7 @@ export async function openScene({ program, node }: Side, hasJobs: boolean) {
   const vhost = `scene-${++scenes}`;
   const http = new HttpTestClient(node.management);
   const address = `127.0.0.1:${node.grpc}`;
-  const client: typeof Client = await import(pathToFileURL(join(dirname(program), '../dist/client/client.js')).href);
+  const client = await clientOf(program);
   await http.ask('PUT', `/api/vhosts/${vhost}`, {});
   const warren = await client.connect(address, { vhost, onError() {} });
   const [failed, queue, exchange, jobs] = await Promise.all([

@@ -16,6 +16,7 @@ import { delay, eventually } from '../waiting.ts';
 import { below, type Criterion, none, note, progress } from './acceptance.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
+export const CELERY_PACKAGE = 'integrations/celery/src';
 export const ORDERS_PER_SECOND = 5;
 const CUSTOMERS = 50;
 const INVOICE_SECONDS_MAX = 60;
@@ -47,6 +48,12 @@ const sample = (place: string): string => asserted(samples.get(`docs/use/${place
 
 /** Runs `warren` with these words, and returns its output. */
 type Warren = (...words: readonly string[]) => Promise<string>;
+
+interface CeleryWorker {
+  readonly nodes: readonly string[];
+  /** The checkout whose `warren_celery` it uses; this one by default. */
+  readonly root?: string;
+}
 
 interface TaskRun {
   readonly order: number;
@@ -85,8 +92,7 @@ export class NightShop {
     this.#warren = warren;
   }
 
-  /** `workers`: the nodes that each Celery worker knows. */
-  async open(database: OwnDatabase, workers: readonly (readonly string[])[]): Promise<void> {
+  async open(database: OwnDatabase, workers: readonly CeleryWorker[]): Promise<void> {
     const warren = this.#warren;
     await warren('users', 'add', 'shop', 'secret', '--preset', 'celery');
     for (const queue of ['jobs.failed', 'payments', 'reports']) await warren('queues', 'declare', queue);
@@ -174,10 +180,10 @@ export class NightShop {
     });
   }
 
-  #startWorkers(workers: readonly (readonly string[])[]): void {
+  #startWorkers(workers: readonly CeleryWorker[]): void {
     const { directory } = this.#cluster;
     copyFileSync(join(import.meta.dirname, 'night-charge.py'), join(directory, 'charge.py'));
-    for (const [at, nodes] of workers.entries()) {
+    for (const [at, { nodes, root = ROOT }] of workers.entries()) {
       const name = `worker-${at + 1}`;
       const code = sample('frameworks/celery.md, Worker').replace(
         /10\.0\.0\.(\d):5672/g,
@@ -186,7 +192,7 @@ export class NightShop {
       const folder = join(directory, name);
       mkdirSync(folder);
       writeFileSync(join(folder, 'shop.py'), code);
-      const PYTHONPATH = [folder, directory, join(ROOT, 'integrations/celery/src')].join(':');
+      const PYTHONPATH = [folder, directory, join(root, CELERY_PACKAGE)].join(':');
       const environment = { PYTHONPATH, PYTHONDONTWRITEBYTECODE: '1' };
       const words = ['/usr/bin/python3', '-m', 'celery', '-A', 'shop', 'worker', '-c', '2', '-n', name];
       this.#start(name, words, environment, line => {

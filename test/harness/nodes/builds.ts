@@ -1,6 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type * as Client from '../../../src/client/client.ts';
 import { assert } from '../../../src/lib/assert.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
@@ -51,14 +53,18 @@ export function makeBuild(directory: string, patches: readonly BuildPatch[]): st
 
 /**
  * Builds a commit of the repository's history in `directory`; returns the program to start. It uses the packages of this checkout, so
- * those that only earlier releases need, such as Fastify, are development dependencies.
+ * those that only earlier releases need, such as Fastify, are development dependencies. `more`: further paths to extract.
  */
-export function buildCommit(directory: string, commit: string): string {
+export function buildCommit(directory: string, commit: string, ...more: readonly string[]): string {
   mkdirSync(directory, { recursive: true });
-  execFileSync('git', ['archive', '-o', join(directory, 'sources.tar'), commit, ...BUILT_FROM], { cwd: ROOT });
+  execFileSync('git', ['archive', '-o', join(directory, 'sources.tar'), commit, ...BUILT_FROM, ...more], { cwd: ROOT });
   execFileSync('tar', ['-xf', 'sources.tar'], { cwd: directory });
   return build(directory);
 }
+
+/** Loads `warren/client` from the build of a program. */
+export const clientOf = (program: string): Promise<typeof Client> =>
+  import(new URL('../dist/client/client.js', pathToFileURL(program)).href);
 
 function build(directory: string): string {
   symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
