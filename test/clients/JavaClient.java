@@ -434,8 +434,8 @@ public class JavaClient {
       Channel channel = connect(0);
       channel.queueDeclare(queue, true, false, false, Map.of("x-history-max-age", "1h"));
       publishConfirmed(channel, queue, List.of(bytes("before")));
-      // Times in arguments are whole seconds.
-      long since = System.currentTimeMillis() / 1_000 + 1;
+      // Times in arguments are whole seconds, and a reader may start up to 0.1 s early.
+      long since = (System.currentTimeMillis() + 100) / 1_000 + 1;
       Thread.sleep(since * 1_000 + 500 - System.currentTimeMillis());
       publishConfirmed(channel, queue, List.of(bytes("one"), bytes("two")));
       drain(channel, queue, 3);

@@ -448,8 +448,8 @@ export async function runBehaviours(connect, urls, { transactions, timestamp }) 
       await publisher.confirmed();
     };
     await publish('before');
-    // Times in arguments are whole seconds.
-    const since = Math.floor(Date.now() / 1_000) + 1;
+    // Times in arguments are whole seconds, and a reader may start up to 0.1 s early.
+    const since = Math.floor((Date.now() + 100) / 1_000) + 1;
     await after(since * 1_000 + 500 - Date.now());
     for (const body of ['one', 'two']) await publish(body);
     await drain(publisher, queue, 3);

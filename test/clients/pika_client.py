@@ -29,6 +29,14 @@ def drain(channel, queue, count, auto_ack=True):
     return messages
 
 
+def collect(connection, events, count):
+    """Runs callbacks until they have added this many events. `process_data_events` returns after the first."""
+    end = time.monotonic() + 30
+    while len(events) < count:
+        check(time.monotonic() < end, f"{len(events)} of {count} events within 30 s")
+        connection.process_data_events(time_limit=1)
+
+
 @behaviours.add("publish-through-one-node-consume-through-another")
 def _():
     queue = name()
@@ -99,11 +107,13 @@ def _():
     channel.basic_qos(prefetch_count=3)
     seen = []
     channel.basic_consume(queue, lambda _c, method, _p, _b: seen.append(method.delivery_tag))
-    connection.process_data_events(time_limit=1)
-    check(len(seen) == 3, f"{len(seen)} messages with a prefetch of 3")
-    channel.basic_ack(seen[-1], multiple=True)
-    connection.process_data_events(time_limit=1)
-    check(len(seen) == 6, f"{len(seen)} messages after 3 were acknowledged")
+    for count in 3, 6:
+        collect(connection, seen, count)
+        # A further message would arrive before this answer.
+        channel.queue_declare(queue, passive=True)
+        connection.process_data_events()
+        check(len(seen) == count, f"{len(seen)} messages instead of {count} with a prefetch of 3")
+        channel.basic_ack(seen[-1], multiple=True)
     channel.queue_delete(queue)
 
 
@@ -185,11 +195,8 @@ def _():
     channel.add_on_cancel_callback(cancelled.append)
     channel.basic_consume(queue, lambda *_: None)
     connect(1).channel().queue_delete(queue)
-    for _ in range(50):
-        connection.process_data_events(time_limit=0.1)
-        if cancelled:
-            break
-    check(len(cancelled) == 1, "no basic.cancel within 5 s")
+    collect(connection, cancelled, 1)
+    check(len(cancelled) == 1, f"{cancelled}")
 
 
 @behaviours.add("a-message-of-four-mebibytes-passes")
@@ -412,10 +419,7 @@ def _():
             channel.basic_ack(method.delivery_tag)
 
         channel.basic_consume(queue, read, arguments={"x-stream-offset": "first"})
-        end = time.monotonic() + 10
-        while len(seen) < 50:
-            check(time.monotonic() < end, f"{len(seen)} of 50 messages within 30 s")
-            connection.process_data_events(time_limit=1)
+        collect(connection, seen, 50)
         check(seen == [(i, i, False) for i in range(50)], f"{seen}")
         connection.close()
     refusal = f"NOT_IMPLEMENTED - basic.get not supported by stream queues queue '{queue}' in vhost '/'"
@@ -429,8 +433,8 @@ def _():
     publisher.confirm_delivery()
     publisher.queue_declare(queue, durable=True, arguments={"x-history-max-age": "1h"})
     publisher.basic_publish("", queue, b"before")
-    # Times in arguments are whole seconds.
-    since = int(time.time()) + 1
+    # Times in arguments are whole seconds, and a reader may start up to 0.1 s early.
+    since = int(time.time() + 0.1) + 1
     time.sleep(since + 0.5 - time.time())
     for body in (b"one", b"two"):
         publisher.basic_publish("", queue, body)
@@ -442,10 +446,7 @@ def _():
     at = datetime.datetime.fromtimestamp(since, datetime.timezone.utc)
     take = lambda _channel, _method, _properties, body: seen.append(body)
     channel.basic_consume(f"amq.history.{queue}", take, arguments={"x-stream-offset": at})
-    end = time.monotonic() + 10
-    while len(seen) < 2:
-        check(time.monotonic() < end, f"{seen} within 30 s")
-        connection.process_data_events(time_limit=1)
+    collect(connection, seen, 2)
     check(seen == [b"one", b"two"], f"{seen}")
     connection.close()
     publisher.queue_delete(queue)
