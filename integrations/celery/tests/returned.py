@@ -140,18 +140,6 @@ class Chords(Scene):
 
 
 class Revoked(Scene):
-    def test_a_dead_letter_stays_with_another_backend(self):
-        self.open(result_backend="rpc://")
-        result = self.s("now").delay()
-        with self.app.connection() as connection:
-            channel = connection.default_channel
-            channel.basic_reject(channel.basic_get("celery").delivery_tag, requeue=False)
-            until("dead letter", self.dead_letters)
-        with self.assertLogs("warren_celery", "WARNING") as logs:
-            result.revoke()
-        self.assertEqual((self.dead_letters(), self.end_of(result)[0]), (1, "failed"))
-        self.assertIn("dead letter stays", logs.output[0])
-
     def test_a_task_is_cancelled_with_any_backend(self):
         for backend in "rpc://", "cache+memory://", "disabled":
             self.open(result_backend=backend)

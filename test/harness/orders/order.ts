@@ -96,10 +96,8 @@ export function drawOrder(random: Random, name: string, setup: Setup): Order {
   );
   // The body of a chord needs the values of its header.
   const isInHeader = shape === 'chord' && (at === 1 || at === 2);
-  // Without Warren's result backend, `revoke()` does not cancel a dead letter.
-  const needsApi = event === 'is cancelled as a dead letter' && (setup === 'redis' || setup === 'no-results');
   const revokes =
-    (!isCelery || next === 'nothing') && (event === 'is revoked before it arrives' || random.next() < 0.5) && !needsApi;
+    (!isCelery || next === 'nothing') && (event === 'is revoked before it arrives' || random.next() < 0.5);
   const pauseMs = random.integer(0, 1_500);
   return {
     shape,
