@@ -1,10 +1,12 @@
 """Tasks that have returned, and chords, when results or next steps cannot be stored."""
 
+import os
+import signal
 import socket
 import time
 
 from celery import chord, group, signals
-from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until
+from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until, worker
 from kombu import Queue
 from scene import Scene
 from shop import lines, note
@@ -30,6 +32,23 @@ class Returned(Scene):
                 large.get(timeout=LIMIT_SECONDS)
             with self.assertRaisesRegex(warren_celery.WarrenError, "the card has expired"):
                 failed.get(timeout=LIMIT_SECONDS)
+
+    def test_a_task_that_starts_during_a_warm_shutdown_is_acknowledged(self):
+        self.open()
+        process = self.stack.enter_context(worker(self.settings, processes=1))
+        self.end_of(self.s("now").delay())
+        inspect = self.app.control.inspect(timeout=LIMIT_SECONDS, limit=1)
+        [stats] = inspect.stats().values()
+        [child] = stats["pool"]["processes"]
+        os.kill(child, signal.SIGSTOP)
+        result = self.s("pay", self.file, 0).delay()
+        until("sent task", lambda: [one["pool"]["writes"]["total"] for one in inspect.stats().values()] == [2])
+        process.terminate()
+        with self.app.connection() as connection:
+            until("stop", lambda: connection.default_channel.queue_declare("celery", passive=True).consumer_count == 0)
+        os.kill(child, signal.SIGCONT)
+        process.wait(LIMIT_SECONDS)
+        self.assertEqual((lines(self.file), self.vhost.states(result.id)[0]["state"]), (["0"], "done"))
 
     def test_late_states_do_not_replace_the_end_of_a_task(self):
         self.open()
