@@ -90,7 +90,8 @@ function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slow
   // So one other node is enough to keep a verdict, or to confirm the node's own timers. Otherwise, a majority of them must agree.
   const needsMajority = own.verdict === undefined && !isStalled;
   const lateMs = seenMs.sort((a, b) => a - b).at(needsMajority ? (seenMs.length - 1) >> 1 : -1)!;
-  let othersMs = 0;
+  // Nodes that stand still together, as on one machine, see late answers only from the node that has run meanwhile.
+  let othersMs = Math.min(...others.map(({ stallMs }) => stallMs));
   for (const { roundTrips } of others)
     for (const [peer, trip] of roundTrips) if (peer !== node) othersMs = Math.max(othersMs, trip.lateMs);
   if (lateMs <= othersMs + BUSY_TURNS * own.workMs) return undefined;

@@ -48,6 +48,7 @@ it.each<[string, Health[]]>([
   ['all are far apart', [{ farMs: 200 }, { farMs: 50 }, { farMs: 50 }]],
   ['one is 30 ms away', [{ farMs: 60 }, {}, {}]],
   ['one works hard', [{ lateMs: 150, stallMs: 100, workMs: 140 }, {}, {}]],
+  ['the two others pause together', [{ lateMs: 400 }, { stallMs: 380 }, { stallMs: 380 }]],
   ['two are late', [PAUSED, PAUSED, {}]],
   ['there are only two', [PAUSED, {}]],
 ])('finds no slow node if %s', (_, nodes) => {
