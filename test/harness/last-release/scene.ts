@@ -56,7 +56,13 @@ export async function openScene({ program, node }: Side, hasJobs: boolean) {
     await warren.close();
     const rows = await http.get<{ name: string; messages: number }[]>(`/api/queues/${vhost}?columns=name,messages`);
     await http.ask('DELETE', `/api/vhosts/${vhost}`);
-    return Object.fromEntries(rows.map(({ name, messages }) => [name, messages]));
+    const counts = new Map<string, number>();
+    for (const { name, messages } of rows) {
+      // Names that the broker has chosen differ between scenes.
+      const key = name.startsWith('amq.gen-') ? 'amq.gen-*' : name;
+      counts.set(key, (counts.get(key) ?? 0) + messages);
+    }
+    return Object.fromEntries(counts);
   };
   return { program, vhost, http, address, client, warren, queue, exchange, jobs, consumer, message, end };
 }
