@@ -41,7 +41,7 @@ const CURED_MS = (SECONDS_KEPT + 3) * 1_000;
 /** The measurements of one node, each as `lastingMs` of its seconds. */
 export interface Report {
   readonly syncMs: number;
-  /** The same for its worst second. */
+  /** The lateness of its syncs in its worst second. */
   readonly worstSyncMs: number;
   /** The lateness of its timers. */
   readonly stallMs: number;
