@@ -45,7 +45,7 @@ import {
   WITHOUT_TURNS,
   work,
 } from '../harness/nodes/stored-data.ts';
-import { BUNDLED, WITHOUT_JOB_QUEUES } from '../harness/nodes/stored-job-queues.ts';
+import { BUNDLED, WITHOUT_JOB_QUEUES, WITHOUT_LEASES } from '../harness/nodes/stored-job-queues.ts';
 import { readersPortOf, WITHOUT_READERS } from '../harness/nodes/stored-readers.ts';
 import { streamPortOf } from '../harness/nodes/stream-ports.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
@@ -526,6 +526,20 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
       await channel.consume(queue, message => bodies.push(String(message!.content)), { arguments: given });
       await expect.poll(() => bodies).toEqual(BUNDLED);
     }
+    await client.close();
+  });
+
+  if (WITHOUT_LEASES.includes(release)) return;
+
+  it('return a running job with its step and its only attempt, and know why a result is missing', async () => {
+    const client = await connect(`127.0.0.1:${cluster.nodes[0]!.grpc}`);
+    const jobs = await client.jobs<string, string>('debits', { attempts: 1 });
+    jobs.work((_, { step }) => step('debit', () => 'again'));
+    expect(await jobs.job('running').result()).toBe('by the first worker');
+    expect(await jobs.job('large').status()).toMatchObject({
+      state: 'done',
+      reason: expect.stringContaining('the result is dropped'),
+    });
     await client.close();
   });
 }

@@ -1,4 +1,5 @@
 import { connect, PermanentError } from '../../../src/client/client.ts';
+import { RESULT_BYTES_MAX } from '../../../src/message/dropped-result.ts';
 import { eventually } from '../waiting.ts';
 import { open } from './stored-data.ts';
 import { WITHOUT_READERS } from './stored-readers.ts';
@@ -6,6 +7,9 @@ import type { ServerCluster } from './warren-cluster.ts';
 
 /** Releases whose directories have neither a job queue nor bundles. */
 export const WITHOUT_JOB_QUEUES: readonly string[] = [...WITHOUT_READERS, '91e651fe', '2de87e2a'];
+
+/** Releases whose directories have no job with a lease. */
+export const WITHOUT_LEASES: readonly string[] = [...WITHOUT_JOB_QUEUES, '77a40392', '24e46e94'];
 
 /** The recorded build bundles a stream or history with this many messages. */
 export const BUNDLED = Array.from({ length: 1_500 }, (_, i) => `event ${i}`);
@@ -22,6 +26,23 @@ export async function storeJobQueue(cluster: ServerCluster): Promise<void> {
   for (const id of ['cancelled', 'waiting']) await jobs.publish(id, { id });
   await jobs.job('cancelled').cancel();
   await client.close();
+}
+
+/** Stores a job whose result was dropped, and one that is running after its first step. Returns a function that stops their worker. */
+export async function storeRunningJob(cluster: ServerCluster): Promise<() => Promise<unknown>> {
+  const client = await connect(`127.0.0.1:${cluster.nodes[0]!.grpc}`, { onError() {} });
+  const jobs = await client.jobs<string, string>('debits', { attempts: 1 });
+  let isRunning = false;
+  jobs.work(async (data, { step }) => {
+    if (data === 'large') return 'x'.repeat(RESULT_BYTES_MAX + 1);
+    await step('debit', () => 'by the first worker');
+    isRunning = true;
+    return new Promise(() => {});
+  });
+  for (const id of ['large', 'running']) await jobs.publish(id, { id });
+  await jobs.job('large').result();
+  await eventually('the step', () => isRunning);
+  return () => client.stop({ timeoutMs: 0 });
 }
 
 /** Stores a stream and a history. `test/unit/storage/stored-pages.test.ts` checks that both have got bundles. */
