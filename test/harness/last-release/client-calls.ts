@@ -55,6 +55,7 @@ async function use(name: string, result: Record<string, unknown>): Promise<void>
 const connectCall = (addresses: unknown, options: unknown): Call => ({
   text: `connect(${shown(addresses)}, ${shown(options)})`,
   waits: true,
+  isLogin: true,
   async run({ client, address }) {
     const real = (one: unknown) => (typeof one === 'string' ? one.replace(NODE, address) : one);
     const given = Array.isArray(addresses) ? addresses.map(real) : real(addresses);

@@ -55,17 +55,20 @@ export class Comparison {
     const first = (pauseMs === 0 && this.#untouched.pop()) || (await openScene(this.#earlier, this.#hasJobs));
     const expected = await outcomeOf(call, first, pauseMs);
     if (REFUSED.test(expected)) return void this.#untouched.push(first);
-    const before = await first.end();
+    const before = await first.end(pauseMs);
     if (expected.startsWith('fails')) return undefined;
     const found: string[] = [];
     for (const side of this.#later) {
       const scene = await openScene(side, this.#hasJobs);
       const outcome = await outcomeOf(call, scene, pauseMs);
-      const counts = await scene.end();
+      const counts = await scene.end(pauseMs);
       const faults = Object.entries(before)
         .filter(([queue, count]) => (counts[queue] ?? 0) < count)
         .map(([queue, count]) => `leaves ${counts[queue] ?? 0} of ${count} messages in ${queue}`);
-      const isBroken = outcome !== 'returns' && outcome !== expected;
+      // After ten failed logins, a node delays its refusals by up to 30 s. It delays no login that succeeds.
+      const isLateRefusal =
+        call.isLogin && expected === 'waits' && pauseMs === PAUSES_MS.at(-1) && outcome.includes('UNAUTHENTICATED');
+      const isBroken = outcome !== 'returns' && outcome !== expected && !isLateRefusal;
       found.push(...(isBroken ? [outcome] : faults).map(fault => `${call.text}, ${side.name}: ${fault}`));
     }
     return found;

@@ -1,7 +1,7 @@
 import { HttpTestClient } from '../clients/http-client.ts';
 import { clientOf } from '../nodes/builds.ts';
 import type { ClusterNode } from '../nodes/warren-cluster.ts';
-import { eventually } from '../waiting.ts';
+import { delay, eventually } from '../waiting.ts';
 
 /** A node, and the build whose client and command line call it. */
 export interface Side {
@@ -17,6 +17,7 @@ export interface Call {
   readonly text: string;
   /** The call may wait for messages or jobs that never come. */
   readonly waits?: boolean;
+  readonly isLogin?: boolean;
   run(scene: Scene): Promise<unknown>;
 }
 
@@ -51,9 +52,10 @@ export async function openScene({ program, node }: Side, hasJobs: boolean) {
   const message = (await consumer.next()).value!;
   await eventually('the dead letter', async () => (await failed.count()).messages > 0, { pauseMs: 1 });
 
-  /** Deletes the virtual host, and returns the number of messages that each queue had. */
-  const end = async (): Promise<Record<string, number>> => {
+  /** Deletes the virtual host, and returns the number of messages that each queue had `pauseMs` after the client had closed. */
+  const end = async (pauseMs: number): Promise<Record<string, number>> => {
     await warren.close();
+    await delay(pauseMs);
     const rows = await http.get<{ name: string; messages: number }[]>(`/api/queues/${vhost}?columns=name,messages`);
     await http.ask('DELETE', `/api/vhosts/${vhost}`);
     const counts = new Map<string, number>();
