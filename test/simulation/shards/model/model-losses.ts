@@ -22,8 +22,10 @@ export function dropLost(
   if (queue === undefined) return;
   for (const message of messagesIn(queue).filter(({ place }) => positions.includes(place))) {
     const at = queue.ready.indexOf(message);
-    if (isStream(queue)) queue.ready[at] = { ...message, bytes: 0, uncounted: 0 };
-    else if (!isHistory(id)) message.notes = {};
+    if (isStream(queue)) {
+      // The readers that hold the message have the same object.
+      if (at >= 0) Object.assign(message, { bytes: 0, uncounted: 0 });
+    } else if (!isHistory(id)) message.notes = {};
     else {
       queue.ready.splice(at, 1);
       queue.totals.purged++;
