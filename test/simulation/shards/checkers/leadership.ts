@@ -42,6 +42,8 @@ export class LeadershipChecker extends Checker {
   readonly #reigns = new Map<SimReplica, Reign>();
   /** Writes that are under way, oldest first, with the tick of their beginning. */
   readonly #writes = new Map<SimReplica, Map<GroupWrite, number>>();
+  /** The tick of the last write that ended. A disk that still ends earlier writes is slow, and does not hang. */
+  readonly #answered = new Map<SimReplica, number>();
   /** By group: the highest index that any replica held for committed. */
   readonly #committed = new Map<number, LogIndex>();
   readonly #reads = new Map<SimReplica, Map<number, Read>>();
@@ -77,7 +79,7 @@ export class LeadershipChecker extends Checker {
   }
 
   override onDurable(replica: SimReplica, write: GroupWrite): void {
-    this.#writes.get(replica)?.delete(write);
+    if (this.#writes.get(replica)?.delete(write)) this.#answered.set(replica, replica.ticks);
   }
 
   override onTick(replica: SimReplica): void {
@@ -179,7 +181,7 @@ export class LeadershipChecker extends Checker {
     if ([...voters, ...outgoing].every(voter => voter === node.id)) return;
     const [oldest] = this.#writes.get(replica)?.values() ?? [];
     const max = HANGS_MAX * this.cluster.swarm.electionTicks;
-    if (oldest === undefined || ticks - Math.max(oldest, since) <= max) return;
+    if (oldest === undefined || ticks - Math.max(oldest, since, this.#answered.get(replica) ?? 0) <= max) return;
     this.fail(`node ${node.id} leads group ${group} in term ${raft.term}; its disk has not answered for ${max} ticks`);
   }
 }
