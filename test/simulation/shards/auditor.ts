@@ -195,6 +195,11 @@ export class Auditor extends Checker {
     return expiryMs - this.model(group)!.timeMs;
   }
 
+  /** The time of day before which the publisher wants no delivery; 0 if it named none. */
+  deliveryTimeOf(message: ModelMessage): number {
+    return this.#records.get(this.idOf(message))!.message.notBeforeMs ?? 0;
+  }
+
   delivery(key: string): LoggedDelivery | undefined {
     return this.#deliveries.get(key);
   }

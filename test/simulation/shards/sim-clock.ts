@@ -16,7 +16,8 @@ export class SimClock {
   /** Milliseconds of this clock in one of the simulated world. */
   readonly rate: number;
   #offsetMs: number;
-  /** The highest that the offset ever was. */
+  /** The lowest and the highest that the offset ever was. */
+  #offsetMsMin: number;
   #offsetMsMax: number;
 
   constructor(cluster: Cluster, node: NodeId) {
@@ -26,6 +27,7 @@ export class SimClock {
     this.#random = cluster.world.random(`clock:${node}`);
     this.rate = 1 + (clockSkew ?? 0) * (2 * this.#random.next() - 1);
     this.#offsetMs = (clocks.offsetMs ?? 0) * (2 * this.#random.next() - 1);
+    this.#offsetMsMin = this.#offsetMs;
     this.#offsetMsMax = this.#offsetMs;
     if (clockSkew !== undefined || clocks.offsetMs !== undefined) cluster.statistics.skewedClocks++;
     if (clocks.jumps !== undefined) this.#jumpAgain(clocks.jumps);
@@ -44,11 +46,17 @@ export class SimClock {
     return WALL_START_MS + this.monotonicMs + this.#offsetMsMax;
   }
 
+  /** The wall clock's time if it had stayed at its earliest setting. */
+  get wallMsMin(): number {
+    return WALL_START_MS + this.monotonicMs + this.#offsetMsMin;
+  }
+
   /** Sets the wall clock. */
   jump(byMs: number): void {
     this.#cluster.statistics.clockJumps++;
     this.#cluster.world.log('n{} has its clock set by {} ms', this.#node, byMs);
     this.#offsetMs += byMs;
+    this.#offsetMsMin = Math.min(this.#offsetMsMin, this.#offsetMs);
     this.#offsetMsMax = Math.max(this.#offsetMsMax, this.#offsetMs);
   }
 

@@ -3,6 +3,7 @@ import { kindOf, type Plan } from './plan.ts';
 import { Statistics } from './statistics.ts';
 import type { Swarm } from './swarm.ts';
 import { Violation } from './violation.ts';
+import { awaitsClocks } from './workload/delayed-messages.ts';
 import { World } from './world.ts';
 
 /** All that a run depends on. As JSON this is a failure that can be kept. */
@@ -82,8 +83,9 @@ async function leadersOf(cluster: Cluster): Promise<void> {
 async function finish(cluster: Cluster): Promise<void> {
   cluster.calmDown();
   const { world } = cluster;
-  const deadlineMs = world.nowMs + LIVENESS_BUDGET_MS;
+  let deadlineMs = world.nowMs + LIVENESS_BUDGET_MS;
   for (let pending = cluster.pending(); pending !== undefined; pending = cluster.pending()) {
+    if (world.nowMs > deadlineMs && awaitsClocks(cluster.workload)) deadlineMs += LIVENESS_BUDGET_MS;
     if (world.nowMs > deadlineMs) throw new Violation('liveness', pending);
     await cluster.advance(LIVENESS_STEP_MS);
   }

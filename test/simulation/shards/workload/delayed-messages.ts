@@ -15,12 +15,24 @@ const RESUME_MS = 50;
 export const retriesOf = (swarm: DelaySwarm | undefined): Pick<QueueConfig, 'retries'> =>
   swarm === undefined ? {} : { retries: { minMs: swarm.pauseMs, multiplier: 2, maxMs: swarm.pauseMs * 4, jitter: 50 } };
 
-/** Draws the shard time before which the next message for these queues is not delivered. */
+/** Draws the time of day before which the next message for these queues is not delivered. */
 export function drawNotBefore(workload: Workload, records: readonly QueueRecord[], random: Random): number | undefined {
   const { rests } = workload.swarm;
   if (rests === undefined || random.next() >= rests.later) return undefined;
   const times = records.map(({ id }) => workload.auditor.model(workload.homeOf(id))?.reachedDayMs ?? 0);
   return Math.ceil(Math.min(...times)) + random.integer(1, rests.laterMsMax);
+}
+
+/**
+ * Whether a message waits for a delivery time that clocks which were set back have not reached.
+ * The earliest setting of each clock counts, because a shard converts a delivery time once, when the message arrives.
+ */
+export function awaitsClocks({ cluster, auditor, volatile }: Workload): boolean {
+  const reachedMs = Math.min(...cluster.nodes.map(({ clock }) => clock.wallMsMin));
+  return [...cluster.groups, ...volatile.groups()]
+    .flatMap(group => [...(auditor.model(group)?.queues.values() ?? [])])
+    .flatMap(({ delayed }) => delayed)
+    .some(message => message.handedOutMs === 0 && auditor.deliveryTimeOf(message) > reachedMs);
 }
 
 /** How a message goes back. */
