@@ -17,9 +17,9 @@ const PROCESS_SECONDS_MAX = 3_600;
 const WAIT_MS_MAX = 120_000;
 /**
  * Most hunts are over within ten runs. In that time a process spends more on compiling than on running if it compiles as eagerly as
- * for hours: without inlining and at twice the usual use of a function it is a third less, for seven runs.
+ * for hours. Each supported version of Node.js must know these options.
  */
-const SHORT_LIVED = ['--max-semi-space-size=64', '--no-turbo-inlining', '--interrupt-budget=135000'];
+const SHORT_LIVED = ['--max-semi-space-size=64', '--no-turbo-inlining'];
 
 export interface Catch {
   /** Runs until the violation was seen; all of them if there was none. */
