@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { connect, WarrenError } from '../../src/client/client.ts';
+import { connect, PermanentError, WarrenError } from '../../src/client/client.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { body, CALLS, connectOptions, publishOptions } from '../harness/clients/sloppy-calls.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -30,6 +30,10 @@ const endsClient = ({ target, name }: Call): boolean => target === 'warren' && [
 const WAITING = ['next', 'consume', 'result', 'watch', 'stop', 'work'];
 /** With these codes, a node or the client has stumbled over a value. */
 const STUMBLES = ['UNAVAILABLE', 'INTERNAL', 'UNKNOWN'];
+
+/** A step whose name does not fit into the progress fails its job permanently (`docs/use/long-jobs.md`). */
+const isOversizedStep = ({ name, args: [step] }: Call): boolean =>
+  name === 'step' && typeof step === 'string' && step.length > 4_096;
 
 function bytesOf(value: unknown): string {
   const isRaw = typeof value === 'string' || value instanceof Uint8Array || value instanceof ArrayBuffer;
@@ -67,7 +71,8 @@ it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', as
       const result = await Reflect.apply(Reflect.get(target, call.name), target, call.args);
       await (Object(result).next?.() ?? Object(result).ended);
     } catch (error) {
-      if (!(error instanceof WarrenError) || STUMBLES.includes(error.code)) faults.push(`${text}: ${error}`);
+      if (error instanceof PermanentError && isOversizedStep(call)) expect(error.message).toContain('is not run');
+      else if (!(error instanceof WarrenError) || STUMBLES.includes(error.code)) faults.push(`${text}: ${error}`);
     }
     pending.delete(text);
   };
