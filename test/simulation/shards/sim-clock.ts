@@ -46,9 +46,10 @@ export class SimClock {
     return WALL_START_MS + this.monotonicMs + this.#offsetMsMax;
   }
 
-  /** The wall clock's time if it had stayed at its earliest setting. */
+  /** The wall clock's time if it had stayed at its earliest setting, and ran at the lowest possible rate. */
   get wallMsMin(): number {
-    return WALL_START_MS + this.monotonicMs + this.#offsetMsMin;
+    const { world, swarm } = this.#cluster;
+    return WALL_START_MS + world.nowMs * (1 - (swarm.clockSkew ?? 0)) + this.#offsetMsMin;
   }
 
   /** Sets the wall clock. */

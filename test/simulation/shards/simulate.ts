@@ -1,9 +1,9 @@
+import { ShardTimeChecker } from './checkers/shard-time.ts';
 import { Cluster } from './cluster.ts';
 import { kindOf, type Plan } from './plan.ts';
 import { Statistics } from './statistics.ts';
 import type { Swarm } from './swarm.ts';
 import { Violation } from './violation.ts';
-import { awaitsClocks } from './workload/delayed-messages.ts';
 import { World } from './world.ts';
 
 /** All that a run depends on. As JSON this is a failure that can be kept. */
@@ -28,6 +28,8 @@ export interface Report {
 const WARM_UP_MS = 1_500;
 const TIMEOUT_STEP_MS = 50;
 const LIVENESS_BUDGET_MS = 120_000;
+/** The time for a message that becomes due only after that budget, because most clocks were set back. */
+const AFTER_DUE_MS = 20_000;
 const LIVENESS_STEP_MS = 200;
 
 /**
@@ -83,9 +85,10 @@ async function leadersOf(cluster: Cluster): Promise<void> {
 async function finish(cluster: Cluster): Promise<void> {
   cluster.calmDown();
   const { world } = cluster;
+  const times = cluster.checkers.find(checker => checker instanceof ShardTimeChecker)!;
   let deadlineMs = world.nowMs + LIVENESS_BUDGET_MS;
   for (let pending = cluster.pending(); pending !== undefined; pending = cluster.pending()) {
-    if (world.nowMs > deadlineMs && awaitsClocks(cluster.workload)) deadlineMs += LIVENESS_BUDGET_MS;
+    if (world.nowMs + AFTER_DUE_MS > deadlineMs && times.awaitsClocks) deadlineMs = world.nowMs + AFTER_DUE_MS;
     if (world.nowMs > deadlineMs) throw new Violation('liveness', pending);
     await cluster.advance(LIVENESS_STEP_MS);
   }

@@ -1,5 +1,5 @@
 import { ByteReader } from '../../../../src/lib/bytes.ts';
-import type { GroupId, LogIndex, Term } from '../../../../src/lib/ids.ts';
+import type { GroupId, LogIndex, NodeId, Term } from '../../../../src/lib/ids.ts';
 import type { GroupWrite } from '../../../../src/raft/log-store.ts';
 import { decodeMembership } from '../../../../src/raft/membership.ts';
 import { EntryKind, type Membership } from '../../../../src/raft/messages.ts';
@@ -31,6 +31,25 @@ export class ShardTimeChecker extends Checker {
   /** By group: the times of what was applied, by index. */
   readonly #applied = new Map<GroupId, { index: LogIndex; timeMs: number }>();
   readonly #written = new Map<SimReplica, Written>();
+  /** By group: the voters with which a leader has written a time. */
+  readonly #voters = new Map<GroupId, Set<readonly NodeId[]>>();
+
+  /**
+   * Whether a message waits for a delivery time that a majority of its shard's clocks has not reached.
+   * Their earliest settings count, because a shard converts a delivery time once, when the message arrives.
+   */
+  get awaitsClocks(): boolean {
+    const { auditor } = this.cluster;
+    return [...this.#voters].some(([group, voters]) =>
+      [...(auditor.model(group)?.queues.values() ?? [])]
+        .flatMap(({ delayed }) => delayed.filter(({ handedOutMs }) => handedOutMs === 0))
+        .some(message => [...voters].some(nodes => this.#areMostBefore(nodes, auditor.deliveryTimeOf(message)))),
+    );
+  }
+
+  #areMostBefore(nodes: readonly NodeId[], dayMs: number): boolean {
+    return nodes.filter(node => this.cluster.node(node).clock.wallMsMin < dayMs).length * 2 > nodes.length;
+  }
 
   /** The first replica that applies an entry; the others have the same one. */
   override onApply(replica: SimReplica, { index }: ApplyMeta, payload: Uint8Array): void {
@@ -57,6 +76,8 @@ export class ShardTimeChecker extends Checker {
     const { monotonicMs } = replica.node;
     const before = this.#written.get(replica);
     this.#written.set(replica, { term, timeMs, monotonicMs, members: [replica.raft.membership] });
+    const voters = this.#voters.get(replica.group) ?? new Set();
+    this.#voters.set(replica.group, voters.add(replica.raft.membership.voters));
     if (before?.term !== term) return;
     const elapsed = monotonicMs - before.monotonicMs;
     const moved = timeMs - before.timeMs;

@@ -23,18 +23,6 @@ export function drawNotBefore(workload: Workload, records: readonly QueueRecord[
   return Math.ceil(Math.min(...times)) + random.integer(1, rests.laterMsMax);
 }
 
-/**
- * Whether a message waits for a delivery time that clocks which were set back have not reached.
- * The earliest setting of each clock counts, because a shard converts a delivery time once, when the message arrives.
- */
-export function awaitsClocks({ cluster, auditor, volatile }: Workload): boolean {
-  const reachedMs = Math.min(...cluster.nodes.map(({ clock }) => clock.wallMsMin));
-  return [...cluster.groups, ...volatile.groups()]
-    .flatMap(group => [...(auditor.model(group)?.queues.values() ?? [])])
-    .flatMap(({ delayed }) => delayed)
-    .some(message => message.handedOutMs === 0 && auditor.deliveryTimeOf(message) > reachedMs);
-}
-
 /** How a message goes back. */
 export const drawReturn = (swarm: DelaySwarm | undefined, random: Random): SettlementType =>
   swarm === undefined ? Settlement.return : BACK[random.integer(0, BACK.length - 1)]!;
