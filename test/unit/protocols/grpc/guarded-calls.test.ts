@@ -13,7 +13,7 @@ const zipped = (bytes: Uint8Array): Buffer => prefixed(gzipSync(bytes), true);
 const nested = (depth: number): Buffer => field(DeclareQueueRequestSchema.field.arguments.number, nestedEntry(depth));
 const unknownFields = (count: number): Buffer => Buffer.alloc(3 * count, field(1_000));
 
-const session = () => connect(`http://127.0.0.1:${grpc.port}`).on('error', () => {});
+const session = (settings = {}) => connect(`http://127.0.0.1:${grpc.port}`, { settings }).on('error', () => {});
 
 it.each([
   ['asks for the login before it reads', DECLARE, prefixed(Buffer.from('no gzip'), true), {}, /^16 /],
@@ -29,7 +29,8 @@ it.each([
 });
 
 it('refuses calls of a connection without a login that hold too much', async () => {
-  const client = session();
+  // This client takes no responses. Once a call is answered, the node drops its further bytes.
+  const client = session({ initialWindowSize: 0 });
   const watch = () => rawCall(client, '/grpc.health.v1.Health/Watch', Buffer.alloc(60_000));
   expect(await Promise.race(Array.from({ length: 110 }, watch))).toBe(`closed ${constants.NGHTTP2_REFUSED_STREAM}`);
   client.destroy();
