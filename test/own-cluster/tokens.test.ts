@@ -248,6 +248,7 @@ describe('a token that ends', () => {
 
 it('has one request for keys from each node when they change while 1,000 clients come', async () => {
   const own = await TokenIssuer.start();
+  const startedMs = performance.now();
   const nodes = await RunningCluster.start(3, own.options);
   const asked = (): number => own.asked.filter(path => path === '/keys').length;
   await expect.poll(asked).toBe(3);
@@ -267,7 +268,10 @@ it('has one request for keys from each node when they change while 1,000 clients
   };
   await Promise.all(Array.from({ length: 100 }, enterAll));
   expect(clients).toHaveLength(1_000);
-  expect(asked()).toBe(6);
+  // Each node also asks once a minute, and a busy machine can need that long.
+  const regular = 3 * Math.floor((performance.now() - startedMs) / 60_000);
+  expect(asked()).toBeGreaterThanOrEqual(6);
+  expect(asked()).toBeLessThanOrEqual(6 + regular);
   await Promise.allSettled(clients.map(client => client.close()));
   await nodes.stop();
   await own.close();
