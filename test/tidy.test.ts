@@ -163,6 +163,7 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/service-definitions': ['.', 'requests', 'federation', 'schedule', 'shovel', 'consent'],
   'src/cli': ['commands', 'migration', 'rabbitmq', 'testing', 'server', 'perf', 'lib'],
+  'src/client': ['jobs', 'queues', 'consuming', 'publishing', 'job-state', 'link', 'values'],
   'src/node': ['listeners', 'definitions', 'directory', 'tokens', 'tracing', 'tls', 'store', 'health', 'log', 'config'],
   'src/queue': ['views', 'rules', 'state', 'pages', 'commands'],
   'src/broker': [

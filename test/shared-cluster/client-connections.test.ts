@@ -5,7 +5,7 @@ import { type AddressInfo, createConnection, createServer, type Socket } from 'n
 import { Client, type StatusObject, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { type ConnectOptions, connect } from '../../src/client/client.ts';
-import { dial } from '../../src/client/dial.ts';
+import { dial } from '../../src/client/link/dial.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { delay, nowMs } from '../harness/waiting.ts';

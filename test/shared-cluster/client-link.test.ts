@@ -1,7 +1,7 @@
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { WarrenError } from '../../src/client/errors.ts';
-import { Link } from '../../src/client/link.ts';
+import { Link } from '../../src/client/link/link.ts';
+import { WarrenError } from '../../src/client/values/errors.ts';
 import { SystemClock } from '../../src/lib/clock.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 

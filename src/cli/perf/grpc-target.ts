@@ -1,6 +1,6 @@
 import { type Body, Broker, Warren } from '../../client/client.ts';
-import { linkOptions } from '../../client/connect-options.ts';
-import { Link } from '../../client/link.ts';
+import { linkOptions } from '../../client/link/connect-options.ts';
+import { Link } from '../../client/link/link.ts';
 import { SystemClock } from '../../lib/clock.ts';
 import type { QueueKind, Reading, Take, Target, TestPublisher } from './target.ts';
 

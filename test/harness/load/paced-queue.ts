@@ -1,6 +1,6 @@
 import { connect as connectAmqp } from 'amqplib';
 import { connect } from '../../../src/client/client.ts';
-import type { QueueOptions } from '../../../src/client/queue-declaration.ts';
+import type { QueueOptions } from '../../../src/client/queues/queue-declaration.ts';
 import type { DevCluster } from '../nodes/warren-cluster.ts';
 import { delay, nowMs } from '../waiting.ts';
 

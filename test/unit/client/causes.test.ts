@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { reasonOf, reportOf } from '../../../src/client/causes.ts';
-import { Blocks } from '../../../src/client/event-loop.ts';
+import { Blocks } from '../../../src/client/link/event-loop.ts';
+import { reasonOf, reportOf } from '../../../src/client/values/causes.ts';
 
 const caused = (text: string, cause: unknown): Error => new Error(text, { cause });
 const cyclic = new Error('inner');

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { CheckedPublishes } from '../../../src/client/checked-publishes.ts';
-import { Notices } from '../../../src/client/notices.ts';
+import { CheckedPublishes } from '../../../src/client/jobs/checked-publishes.ts';
+import { Notices } from '../../../src/client/link/notices.ts';
 import { BACKGROUND, pause } from '../../../src/lib/clock.ts';
 
 beforeEach(() => void vi.useFakeTimers());

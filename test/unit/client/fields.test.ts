@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { WarrenError } from '../../../src/client/errors.ts';
-import { fromFields, toFields } from '../../../src/client/fields.ts';
+import { WarrenError } from '../../../src/client/values/errors.ts';
+import { fromFields, toFields } from '../../../src/client/values/fields.ts';
 
 it('brings headers back as they were', () => {
   const headers = {

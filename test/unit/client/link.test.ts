@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, type ServerWritableStream, type sendUnaryData, status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Link } from '../../../src/client/link.ts';
+import { Link } from '../../../src/client/link/link.ts';
 import { AdminService, type CallApiRequest, type CallApiResponse } from '../../../src/gen/warren/v1/admin_pb.ts';
 import { grpcMethod, METHODS } from '../../../src/grpc-wire/service-methods.ts';
 import { SystemClock } from '../../../src/lib/clock.ts';

@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
-import { Message } from '../../../src/client/message.ts';
-import { type Settled, Settlements } from '../../../src/client/settlements.ts';
+import { Message } from '../../../src/client/consuming/message.ts';
+import { type Settled, Settlements } from '../../../src/client/consuming/settlements.ts';
 import { DeliverySchema } from '../../../src/gen/warren/v1/broker_pb.ts';
 
 describe('a message', () => {

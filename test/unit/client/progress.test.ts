@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { PermanentError } from '../../../src/client/permanent-error.ts';
-import { Progress } from '../../../src/client/progress.ts';
+import { Progress } from '../../../src/client/job-state/progress.ts';
+import { PermanentError } from '../../../src/client/values/permanent-error.ts';
 import { ODD_VALUES } from '../../harness/orders/odd-values.mjs';
 import { FIRST_SEED, runs } from '../../harness/runs.ts';
 

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { publishAll } from '../../../src/client/publish-all.ts';
+import { publishAll } from '../../../src/client/queues/publish-all.ts';
 
 function begin(count: number) {
   const open: { resolve(): void; reject(error: Error): void }[] = [];

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { queueArguments } from '../../../src/client/queue-declaration.ts';
+import { queueArguments } from '../../../src/client/queues/queue-declaration.ts';
 
 it('turns the options of a queue into arguments, and leaves those that it does not know as they are', () => {
   const asked = {

@@ -1,6 +1,6 @@
 import { promises as dns } from 'node:dns';
 import { afterEach, expect, it, vi } from 'vitest';
-import { Routes } from '../../../src/client/routes.ts';
+import { Routes } from '../../../src/client/link/routes.ts';
 import { BACKGROUND, pause } from '../../../src/lib/clock.ts';
 
 afterEach(() => {

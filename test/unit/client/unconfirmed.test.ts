@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Unconfirmed } from '../../../src/client/unconfirmed.ts';
+import { Unconfirmed } from '../../../src/client/publishing/unconfirmed.ts';
 
 const WINDOW = { numbersMax: 4, bytesMax: 100 };
 const add = (unconfirmed: Unconfirmed<string>, ...items: string[]): void => {

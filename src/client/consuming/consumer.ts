@@ -1,0 +1,510 @@
+import { create, type MessageInitShape } from '@bufbuild/protobuf';
+import type { ServiceError } from '@grpc/grpc-js';
+import { ConsumeRequestSchema, type ConsumeResponse, type Delivery } from '../../gen/warren/v1/broker_pb.ts';
+import { DELAY_MAX_MS } from '../../lib/clock.ts';
+import { LEASE_MS } from '../../message/job-lease.ts';
+import { type SaveText, UnsavedProgress } from '../job-state/progress.ts';
+import type { Connection } from '../link/connection.ts';
+import { RESPONSE_BYTES_MAX } from '../link/dial.ts';
+import { afterRunning, handOutInTurn, mayHandOut } from '../link/event-loop.ts';
+import { type Link, PAUSE_MAX_MS, PAUSE_MIN_MS, type Stream } from '../link/link.ts';
+import {
+  type Check,
+  type Checks,
+  checked,
+  date,
+  flag,
+  milliseconds,
+  orNone,
+  shortText,
+  text,
+  whole,
+} from '../values/checks.ts';
+import { errorInfoOf, lostMessage, toWarrenError, type WarrenError } from '../values/errors.ts';
+import { toFields, type Value } from '../values/fields.ts';
+import { Lease } from './lease.ts';
+import { Message } from './message.ts';
+import { type BrokerAccess, MessageSignals } from './message-signals.ts';
+import { GIVEN_BACK, inRequests, type Settled, Settlements } from './settlements.ts';
+import { watchSilence } from './silent-stream.ts';
+
+/** The options of a consumer. */
+export interface ConsumeOptions {
+  /**
+   * The maximum number of unsettled messages that the consumer holds. Set 1 for jobs that take minutes, so that the others stay in the
+   * queue for idle consumers.
+   */
+  readonly prefetch?: number;
+  /** Refuses other consumers of the queue. */
+  readonly exclusive?: boolean;
+  /** Consumers with a higher priority receive messages first. */
+  readonly priority?: number;
+  /**
+   * If a message is not settled within this time, it returns to the queue, and the consumer ends with an error. Replaces the queue's own
+   * timeout.
+   */
+  readonly consumerTimeoutMs?: number;
+  /** The first message to read from a stream: its first or last message, the next new one, an offset, a time, or an age such as `1h`. */
+  readonly from?: 'first' | 'last' | 'next' | number | Date | (string & {});
+  /** The name of this consumer for operators. */
+  readonly name?: string;
+}
+
+interface ConsumerSettings extends ConsumeOptions {
+  /** A worker settles each message, even a lost one, and outlives an acknowledgement timeout. */
+  readonly isOfWorker: boolean;
+}
+
+/** The options of a graceful shutdown. */
+export interface StopOptions {
+  /** The maximum time for which messages that a loop has begun may still be settled. Without it, `stop` waits for all of them. */
+  readonly timeoutMs?: number;
+}
+
+const position: Check<string | number | Date> = (name, value) =>
+  (typeof value === 'string' ? shortText : typeof value === 'object' ? date : whole(Number.MIN_SAFE_INTEGER))(
+    name,
+    value,
+  );
+
+export const CONSUME: Checks<ConsumeOptions> = {
+  prefetch: whole(0, 2 ** 32 - 1),
+  exclusive: flag,
+  priority: whole(Number.MIN_SAFE_INTEGER),
+  consumerTimeoutMs: orNone(milliseconds()),
+  from: position,
+  name: text,
+};
+export const STOP: Checks<StopOptions> = { timeoutMs: milliseconds(DELAY_MAX_MS) };
+/** The shutdown of `await using`, which fits into the default grace period of Kubernetes. */
+export const DISPOSAL: StopOptions = { timeoutMs: 20_000 };
+
+const PREFETCH = 100;
+/** The maximum time for which a consumer that stops waits for messages on their way to it, also if their shard has no leader. */
+const LAST_MESSAGES_MS = 5_000;
+/** The maximum time for which a consumer that closes waits until its leases have returned their jobs. */
+const LAST_RENEWAL_MS = 2_000;
+/** The maximum time for which `stop` waits for a node after its deadline. */
+const AFTER_DEADLINE_MS = 900;
+
+type Result = IteratorResult<Message, undefined>;
+const DONE: Result = { done: true, value: undefined };
+
+/**
+ * The messages of a queue, without an end. Several loops can share a consumer; each message goes to one of them. Leaving a `for await` loop
+ * closes the consumer, and unsettled messages return to the queue.
+ */
+export class Consumer implements AsyncIterableIterator<Message, undefined> {
+  readonly #link: Link;
+  readonly #broker: BrokerAccess;
+  #signals: MessageSignals;
+  /** The lease of a worker's present stream. */
+  #lease: Lease | undefined;
+  /** The leases of broken streams. */
+  readonly #kept = new Set<Lease>();
+  /** Called while the consumer closes, when a lease was renewed or has ended. */
+  #renewed: (() => void) | undefined;
+  readonly #queue: string;
+  readonly #options: ConsumerSettings;
+  readonly #closed: (error?: WarrenError) => void;
+  #stream: Stream<'consume'> | undefined;
+  #settlements = new Settlements();
+  #unsaved = new UnsavedProgress();
+  /** The numbers of all unsettled messages, ascending. The last ones are in `#messages`. */
+  #unsettled = new Set<number>();
+  /** The messages of broken streams on which a worker still works. The prefetch is less by their number, because they occupy its slots. */
+  #orphans = 0;
+  /** Whether the deadline of `stop` has passed. */
+  #isLate = false;
+  #isAbandoned = false;
+  #closingStream: Stream<'consume'> | undefined;
+  /** Whether the node takes several settlements in one request. */
+  #takesSettles = false;
+  #isFlushPlanned = false;
+  /** Messages that have arrived before a loop asked for them. */
+  #messages: Message[] = [];
+  #waiting: { readonly resolve: (result: Result) => void; readonly reject: (error: WarrenError) => void }[] = [];
+  /** The next offset to read from a stream after a reconnect. */
+  #nextOffset: number | undefined;
+  #hasRead = false;
+  #pauseMs = PAUSE_MIN_MS;
+  #state: 'new' | 'open' | 'stopping' | 'closed' = 'new';
+  #stopped: Promise<void> | undefined;
+  #closing: Promise<void> | undefined;
+  /** Whether the node has answered that no more messages come. */
+  #isCancelled = false;
+  /** Called while the consumer stops, when it may have nothing left to wait for. */
+  #progress: (() => void) | undefined;
+  /** Thrown once; the consumer is closed afterwards. */
+  #error: WarrenError | undefined;
+
+  constructor(broker: BrokerAccess, queue: string, options: ConsumerSettings, closed: (error?: WarrenError) => void) {
+    this.#link = broker.link;
+    this.#broker = broker;
+    this.#signals = new MessageSignals(broker, queue);
+    this.#queue = queue;
+    this.#options = options;
+    this.#closed = closed;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<Result> {
+    const isOnlyLoop = this.#waiting.length === 0 && this.#unsettled.size === this.#messages.length;
+    if (this.#messages.length > 0 && isOnlyLoop && mayHandOut()) return Promise.resolve(this.#handOut());
+    if (this.#error !== undefined) {
+      const error = this.#error;
+      this.#error = undefined;
+      return Promise.reject(error);
+    }
+    if (this.#state === 'closed' || this.#state === 'stopping') return Promise.resolve(DONE);
+    if (this.#state === 'new') {
+      this.#state = 'open';
+      void this.#open();
+    }
+    if (this.#messages.length > 0) handOutInTurn(this.#handOutToWaiting);
+    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+  }
+
+  /**
+   * Ends the consumer before a restart: no loop gets another message. Messages that no loop has begun return to the queue at once, and
+   * those that are still unsettled after `timeoutMs` follow. None of this counts as a failure.
+   */
+  stop(options?: StopOptions): Promise<void> {
+    const { timeoutMs } = checked<StopOptions>('stop', options, STOP, this.#link.notices.warn);
+    this.#stopped ??= this.#stop();
+    if (timeoutMs === undefined) return this.#stopped;
+    let cancel = this.#link.after(timeoutMs, () => {
+      this.#isLate = true;
+      this.#giveBack(this.#unsettled.size);
+      cancel = afterRunning(this.#link, AFTER_DEADLINE_MS, () => this.#abandon());
+    });
+    return this.#stopped.finally(() => cancel());
+  }
+
+  /** Closes the consumer without waiting for any node. */
+  #abandon(): void {
+    this.#isAbandoned = true;
+    void this.close();
+    this.#closingStream?.cancel();
+    this.#renewed?.();
+  }
+
+  async #stop(): Promise<void> {
+    const stream = this.#stream;
+    if (this.#state !== 'closed') this.#state = 'stopping';
+    for (const { resolve } of this.#waiting.splice(0)) resolve(DONE);
+    if (stream !== undefined) {
+      this.#giveBack(this.#messages.splice(0).length);
+      this.#send(stream, { case: 'cancel', value: {} });
+      await this.#until(() => this.#stream === undefined || this.#unsettled.size === 0);
+      // Messages on their way here return as they come. If the stream ended first, the broker would count them as begun.
+      await this.#until(() => this.#stream === undefined || this.#isCancelled, LAST_MESSAGES_MS);
+    }
+    await this.#until(() => this.#orphans === 0 || this.#isLate);
+    await this.#until(() => this.#isConfirmed || this.#isLate, LEASE_MS);
+    await this.close();
+  }
+
+  /** Resolves when the condition holds or the consumer is closed, after `timeoutMs` at the latest. */
+  #until(isMet: () => boolean, timeoutMs?: number): Promise<void> {
+    return new Promise(resolve => {
+      const cancel = timeoutMs === undefined ? undefined : this.#link.after(timeoutMs, resolve);
+      this.#progress = () => {
+        if (this.#state !== 'closed' && !isMet()) return;
+        cancel?.();
+        resolve();
+      };
+      this.#progress();
+    });
+  }
+
+  /** Returns the last messages to their queue. Those of a stream stay in it anyway. */
+  #giveBack(count: number): void {
+    const numbers = [...this.#unsettled].slice(this.#unsettled.size - count);
+    for (const number of numbers) {
+      this.#unsettled.delete(number);
+      this.#signals.lose(number);
+      this.#lease?.settled(number, GIVEN_BACK);
+      if (this.#nextOffset === undefined) this.#settlements.add(number, GIVEN_BACK);
+    }
+    this.#flush();
+    this.#progress?.();
+  }
+
+  /** Ends all loops. Unsettled messages return to the queue. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+      .then(() => this.#endLeases())
+      .then(() => this.#closed());
+    return this.#closing;
+  }
+
+  /** Whether the shard has all settlements of a worker. */
+  get #isConfirmed(): boolean {
+    return this.#lease?.isConfirmed !== false && [...this.#kept].every(lease => lease.isConfirmed);
+  }
+
+  async #endLeases(): Promise<void> {
+    await new Promise<void>(resolve => {
+      const cancel = this.#link.after(LAST_RENEWAL_MS, resolve);
+      this.#renewed = () => {
+        if (!this.#isConfirmed && !this.#isAbandoned) return;
+        cancel();
+        resolve();
+      };
+      this.#renewed();
+    });
+    for (const lease of this.#kept) lease.end();
+  }
+
+  async #close(): Promise<void> {
+    const [stream, lease] = [this.#stream, this.#lease];
+    this.#flush();
+    this.#end();
+    for (const kept of this.#kept) kept.giveUp();
+    if (stream === undefined) return;
+    const ended = new Promise<ServiceError | undefined>(resolve => {
+      for (const event of ['end', 'error']) stream.once(event, resolve);
+    });
+    this.#closingStream = stream;
+    stream.end();
+    // A node that fails now may have swallowed the last acknowledgements.
+    if ((await ended) !== undefined && !this.#isAbandoned && lease?.isGranted && !lease.isConfirmed)
+      this.#keep(lease, []);
+  }
+
+  async return(): Promise<Result> {
+    await this.close();
+    return DONE;
+  }
+
+  #end(): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
+    this.#loseStream();
+    for (const { resolve } of this.#waiting.splice(0)) resolve(DONE);
+  }
+
+  #loseStream(mayKeep = false): void {
+    const lease = this.#lease;
+    this.#lease = undefined;
+    if (lease?.isGranted && mayKeep)
+      this.#keep(lease, [...this.#unsettled].slice(this.#unsettled.size - this.#messages.length));
+    else lease?.giveUp();
+    if (this.#options.isOfWorker && this.#stream !== undefined)
+      this.#orphans += this.#unsettled.size - this.#messages.length;
+    this.#stream = undefined;
+    this.#messages = [];
+    this.#unsaved.lose();
+    for (const number of this.#unsettled) if (!lease?.holds(number)) this.#signals.lose(number);
+    this.#progress?.();
+  }
+
+  #keep(lease: Lease, unbegun: readonly number[]): void {
+    const changed = (): void => {
+      this.#progress?.();
+      this.#renewed?.();
+    };
+    this.#kept.add(lease);
+    void lease.keep(unbegun, changed).then(() => {
+      this.#kept.delete(lease);
+      changed();
+    });
+  }
+
+  #handOut(): Result {
+    const message = this.#messages.shift()!;
+    if (message.offset !== undefined) this.#nextOffset = message.offset + 1;
+    this.#hasRead = true;
+    return { done: false, value: message };
+  }
+
+  async #open(): Promise<void> {
+    try {
+      const { connection, stream } = await this.#link.open('consume');
+      if (this.#state !== 'open') {
+        stream.cancel();
+        stream.on('error', () => {});
+        return;
+      }
+      this.#stream = stream;
+      this.#settlements = new Settlements();
+      this.#unsettled = new Set();
+      this.#signals = new MessageSignals(this.#broker, this.#queue);
+      if (this.#options.isOfWorker) this.#lease = new Lease(this.#link, this.#queue, this.#signals);
+      this.#unsaved = new UnsavedProgress();
+      stream.on('data', (response: ConsumeResponse) => this.#receive(stream, response));
+      stream.on('error', (error: ServiceError) => void this.#broke(connection, stream, error));
+      if (this.#lease !== undefined) watchSilence(stream, this.#lease);
+      this.#send(stream, { case: 'open', value: this.#request() });
+    } catch (error) {
+      this.#fail(error as WarrenError);
+    }
+  }
+
+  get #window(): number {
+    return (this.#options.prefetch ?? PREFETCH) - this.#orphans;
+  }
+
+  #orphanEnded(): void {
+    if (this.#orphans === 0) return;
+    this.#orphans--;
+    if (this.#stream !== undefined && this.#state === 'open')
+      this.#send(this.#stream, { case: 'window', value: { window: this.#window } });
+    this.#progress?.();
+  }
+
+  #request() {
+    const { exclusive = false, priority, consumerTimeoutMs, from, name = '' } = this.#options;
+    // For a time, `opened` may name an offset before the first message.
+    const begin: Value | undefined = typeof from === 'object' && !this.#hasRead ? from : (this.#nextOffset ?? from);
+    return {
+      queue: this.#queue,
+      consumerTag: name,
+      exclusive,
+      window: this.#window,
+      arguments: toFields({
+        'x-priority': priority,
+        'x-release': this.#link.release,
+        'x-consumer-timeout': consumerTimeoutMs,
+        'x-stream-offset': begin,
+      }),
+      responseBytesMax: RESPONSE_BYTES_MAX,
+      ...(this.#lease && { lease: this.#lease.secret }),
+    };
+  }
+
+  #send(stream: Stream<'consume'>, request: MessageInitShape<typeof ConsumeRequestSchema>['request']): void {
+    stream.write(create(ConsumeRequestSchema, { request: request! }));
+  }
+
+  #receive(stream: Stream<'consume'>, { response }: ConsumeResponse): void {
+    if (this.#stream !== stream) return;
+    this.#pauseMs = PAUSE_MIN_MS;
+    if (response.case === 'opened') this.#signals.consumerName = response.value.consumerId ?? '';
+    if (response.case === 'opened') this.#takesSettles = response.value.takesSettles;
+    if (response.case === 'opened' && response.value.streamOffset !== undefined) {
+      this.#nextOffset = Number(response.value.streamOffset);
+    }
+    if (response.case === 'opened' && this.#lease !== undefined) {
+      this.#lease.isGranted = !response.value.leasePending;
+      if (response.value.leaseTimeoutMs === undefined) this.#lease = undefined;
+      else this.#lease.timeoutMs = Number(response.value.leaseTimeoutMs);
+    }
+    if (response.case === 'leaseGranted' && this.#lease !== undefined) this.#lease.isGranted = true;
+    if (response.case === 'settled') {
+      this.#lease?.confirmed(response.value);
+      this.#progress?.();
+    }
+    if (response.case === 'cancelled') {
+      this.#isCancelled = true;
+      this.#progress?.();
+    }
+    if (response.case === 'progressStored') this.#unsaved.answered(response.value);
+    if (response.case !== 'deliveries') return;
+    const { deliveries } = response.value;
+    for (const { number, receipt } of deliveries) {
+      this.#unsettled.add(Number(number));
+      this.#lease?.delivered(Number(number), Number(receipt));
+    }
+    if (this.#state === 'stopping') this.#giveBack(deliveries.length);
+    else for (const delivery of deliveries) this.#messages.push(this.#messageOf(stream, delivery));
+    if (this.#hasMatch) handOutInTurn(this.#handOutToWaiting);
+  }
+
+  #messageOf(stream: Stream<'consume'>, delivery: Delivery): Message {
+    const number = Number(delivery.number);
+    const lease = this.#lease;
+    const signals = this.#signals;
+    let isSettled = false;
+    const settle = (settled: Settled): boolean => {
+      if (this.#stream !== stream) this.#orphanEnded();
+      if (!(this.#stream === stream ? this.#unsettled.delete(number) : lease?.holds(number))) return false;
+      isSettled = true;
+      signals.settled(number);
+      if (this.#stream !== stream) return lease!.settled(number, settled);
+      lease?.settled(number, settled);
+      this.#settlements.add(number, settled);
+      this.#planFlush();
+      this.#progress?.();
+      return true;
+    };
+    const signal = (id: string | undefined): AbortSignal => {
+      if (this.#stream === stream ? this.#unsettled.has(number) : lease?.isSureOf(number))
+        return signals.of(number, id);
+      return isSettled ? new AbortController().signal : AbortSignal.abort(lostMessage());
+    };
+    const unsaved = this.#unsaved;
+    const save: SaveText = (progress, percent) => {
+      const saved = unsaved.add();
+      const value = {
+        number: BigInt(number),
+        progress,
+        ...(percent !== undefined && { percent: Math.round(percent) }),
+      };
+      if (this.#stream === stream) this.#send(stream, { case: 'progress', value });
+      else unsaved.lose();
+      if (lease === undefined) return saved;
+      return saved.catch(error => (this.#stream === stream ? Promise.reject(error) : lease.save(number, value)));
+    };
+    return new Message(delivery, settle, signal, save, this.#link.notices.warn);
+  }
+
+  /** Whether a message and a loop wait for each other. */
+  get #hasMatch(): boolean {
+    return this.#messages.length > 0 && this.#waiting.length > 0;
+  }
+
+  readonly #handOutToWaiting = (): boolean => {
+    if (this.#hasMatch) this.#waiting.shift()!.resolve(this.#handOut());
+    return this.#hasMatch;
+  };
+
+  /** Sends all settlements of one turn of the event loop together. */
+  #planFlush(): void {
+    if (this.#isFlushPlanned) return;
+    this.#isFlushPlanned = true;
+    setImmediate(() => {
+      this.#isFlushPlanned = false;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    if (this.#stream === undefined) return;
+    const all = this.#settlements.take();
+    if (!this.#takesSettles || all.length === 1)
+      for (const value of all) this.#send(this.#stream, { case: 'settle', value });
+    else for (const settles of inRequests(all)) this.#send(this.#stream, { case: 'settles', value: { settles } });
+  }
+
+  /** Called when the stream breaks: unsettled messages return to the queue, unless a lease keeps them. */
+  async #broke(connection: Connection, stream: Stream<'consume'>, error: ServiceError): Promise<void> {
+    if (this.#stream !== stream) return;
+    const isPassing = this.#link.failed(connection, error);
+    this.#loseStream(isPassing && errorInfoOf(error)?.metadata.lease !== 'ended');
+    if (!isPassing) {
+      const refusal = toWarrenError(error);
+      if (!this.#options.isOfWorker || refusal.code !== 'ACKNOWLEDGEMENT_TIMEOUT') return this.#fail(refusal);
+      this.#link.notices.error(refusal);
+    }
+    await this.#link.pause(this.#pauseMs);
+    this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MAX_MS);
+    // The pauses keep the process alive while all slots are occupied.
+    while (this.#state === 'open' && !this.#link.isClosed && this.#orphans > 0 && this.#window === 0)
+      await this.#link.pause(2 * PAUSE_MIN_MS);
+    if (this.#state === 'open') await this.#open();
+  }
+
+  #fail(error: WarrenError): void {
+    if (this.#state === 'closed') return;
+    const waiting = this.#waiting.shift();
+    if (waiting === undefined) this.#error = error;
+    else waiting.reject(error);
+    this.#end();
+    this.#closed(error);
+  }
+}

@@ -1,0 +1,177 @@
+import { isUtf8 } from 'node:buffer';
+import { JobAction, type JobResult, type JobState } from '../../gen/warren/v1/broker_pb.ts';
+import { printable } from '../../lib/printable.ts';
+import { tellsOfDroppedResult } from '../../message/dropped-result.ts';
+import { type Link, pathOf } from '../link/link.ts';
+import { WarrenError } from '../values/errors.ts';
+import { JSON_TYPE } from '../values/outgoing.ts';
+import type { JobQuestions } from './job-questions.ts';
+import { progressIn } from './progress.ts';
+
+/** The state of a message in its queue (docs/use/job-state.md). Later brokers may return other states. */
+export interface MessageState {
+  /** `unknown`: the queue has had no message with this id since `trackedSince`. */
+  readonly state:
+    | 'unknown'
+    | 'waiting'
+    | 'delayed'
+    | 'running'
+    | 'done'
+    | 'delivered'
+    | 'failed'
+    | 'expired'
+    | 'dropped'
+    | 'cancelled'
+    | 'purged'
+    | 'moved'
+    | 'replaced'
+    | (string & {});
+  /** The number of attempts, including the present one. */
+  readonly attempts: number;
+  /** When the message ended, since when a consumer has it, or until when it is delayed. */
+  readonly time: Date | undefined;
+  /** The time from the last delivery to the end. Undefined: the message has not ended, or not with a consumer. */
+  readonly tookMs: number | undefined;
+  /** The client that has the message, or had it last. */
+  readonly worker: string | undefined;
+  /** The reason of the last failure. In the state `done`: why the result is missing. */
+  readonly reason: string | undefined;
+  /** The progress that a consumer last saved with `Message.saveProgress`. Undefined: none, or the message has ended. */
+  readonly progress: { readonly value: unknown; readonly percent: number | undefined; readonly time: Date } | undefined;
+  /** Whether the message was cancelled while a consumer had it. It is then not delivered again. */
+  readonly isCancelled: boolean;
+  /** The time since which the queue remembers its messages. */
+  readonly trackedSince: Date | undefined;
+  /** Set by a `cancel` that has deleted dead letters of the message: their number. */
+  readonly deletedDeadLetters?: number;
+}
+
+/** The maximum number of states that wait for a slow loop. The oldest are left out. */
+const UNREAD_MAX = 100;
+
+const dateOf = (ms: bigint | undefined): Date | undefined => (ms === undefined ? undefined : new Date(Number(ms)));
+
+function stateIn({
+  state,
+  attempts,
+  timeMs,
+  tookMs,
+  worker,
+  reason,
+  progress,
+  cancelled,
+  trackedSinceMs,
+  deletedDeadLetters,
+}: JobState): MessageState {
+  return {
+    state,
+    attempts,
+    time: dateOf(timeMs),
+    tookMs: tookMs === undefined ? undefined : Number(tookMs),
+    worker,
+    reason,
+    progress: progress && {
+      value: progressIn(progress.text),
+      percent: progress.percent,
+      time: dateOf(progress.timeMs)!,
+    },
+    isCancelled: cancelled,
+    trackedSince: dateOf(trackedSinceMs),
+    ...(deletedDeadLetters && { deletedDeadLetters }),
+  };
+}
+
+export const messageState = (questions: JobQuestions, queue: string, id: string): Promise<MessageState> =>
+  questions.ask({ action: JobAction.STATE, queue, id }).then(stateIn);
+
+export const cancelMessage = (questions: JobQuestions, queue: string, id: string): Promise<MessageState> =>
+  questions.ask({ action: JobAction.CANCEL, queue, id }).then(stateIn);
+
+/** Yields the present state of a message, and then each further one until the message has ended, or the signal is aborted. */
+export async function* watchMessage(
+  questions: JobQuestions,
+  queue: string,
+  id: string,
+  signal?: AbortSignal,
+): AsyncGenerator<MessageState, void, undefined> {
+  const unread: MessageState[] = [];
+  let last: string | undefined;
+  let wake = (): void => {};
+  const changed = (answered: JobState): void => {
+    // Each repetition of the question begins with the present state.
+    const state = { ...stateIn(answered), trackedSince: undefined };
+    const text = JSON.stringify(state);
+    if (text !== last && unread.push(state) > UNREAD_MAX) unread.shift();
+    last = text;
+    wake();
+  };
+  const ending = new AbortController();
+  const abort = (): void => ending.abort();
+  signal?.addEventListener('abort', abort);
+  let isOver = false;
+  const over = (): void => {
+    isOver = true;
+    wake();
+  };
+  const asked = questions.ask({ action: JobAction.WATCH, queue, id, signal: ending.signal, changed }).then(changed);
+  asked.then(over, over);
+  try {
+    while (!signal?.aborted) {
+      if (unread.length > 0) yield unread.shift()!;
+      else if (isOver) return await asked;
+      else
+        await new Promise<void>(resolve => {
+          wake = resolve;
+        });
+    }
+  } finally {
+    signal?.removeEventListener('abort', abort);
+    abort();
+  }
+}
+
+/** Waits until the message has ended. */
+export async function messageResult(
+  { questions, link }: { readonly questions: JobQuestions; readonly link: Link },
+  queue: string,
+  id: string,
+  signal?: AbortSignal,
+): Promise<unknown> {
+  const answer = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
+  const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
+  if (state === 'done' && result === undefined && tellsOfDroppedResult(reason)) {
+    // Released programs await this call only for the end of the job.
+    link.notices.error(
+      new WarrenError('WARNING', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`),
+    );
+    return undefined;
+  }
+  if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsed(result);
+  const cause = state === 'done' ? 'its result is no longer known' : reason;
+  const why = cause === undefined ? '' : `: ${cause}`;
+  throw new WarrenError('NO_RESULT', `message '${id}' of queue '${queue}' is ${state}${why}`);
+}
+
+/** JSON is parsed, and text is returned as it is. Bytes are copied, because the response has the results of other jobs, too. */
+function parsed({ body, contentType }: JobResult): unknown {
+  const bytes = Buffer.from(body);
+  if (!isUtf8(bytes)) return bytes;
+  return contentType === JSON_TYPE ? JSON.parse(bytes.toString()) : bytes.toString();
+}
+
+/** Each answer counts the matches among the next thousands of messages. */
+export async function countUnfinished(
+  link: Link,
+  queue: string,
+  where: Readonly<Record<string, string>>,
+): Promise<number> {
+  const path = pathOf('warren/queues/:vhost/:queue/find', link.vhost, queue);
+  let count = 0;
+  let after: string | undefined;
+  do {
+    const found = await link.api('POST', path, { where, count: 0, after });
+    count += found.free + found.held;
+    after = found.next;
+  } while (after !== undefined);
+  return count;
+}

@@ -1,0 +1,102 @@
+/**
+ * The client shares the event loop with handlers that compute. While the loop is blocked, no acknowledgement leaves, no ping is
+ * answered, and no answer is read. So messages are handed out in a way that lets the loop run, and timeouts count only the time in
+ * which it ran. The state is global, because all consumers of a process share one loop.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import { type Clock, SystemClock } from '../../lib/clock.ts';
+
+/** The time after which the loop runs before another message is handed out. */
+const SLICE_MS = 20;
+/** An acknowledgement needs several turns of the loop: it is collected, passed to HTTP/2, and written. */
+const TURNS = 4;
+/** A blocked loop adds at most this time to a timeout. */
+const STEP_MS = 500;
+
+/** Hands out one message, if it can. Returns whether it has another one. */
+type HandOut = () => boolean;
+
+const clock = new SystemClock();
+const waiting = new Set<HandOut>();
+let sliceEndMs = 0;
+let isPlanned = false;
+
+export const mayHandOut = (): boolean => clock.monotonicMs() < sliceEndMs;
+
+/** Calls `handOut` until it has no further message, in round robin with other consumers. */
+export function handOutInTurn(handOut: HandOut): void {
+  waiting.add(handOut);
+  if (!isPlanned) plan();
+}
+
+/** A tick that a microtask asks for follows all other microtasks, so the last handler has then run as far as it can. */
+function plan(): void {
+  isPlanned = true;
+  void Promise.resolve().then(() => process.nextTick(() => (mayHandOut() ? handOutOne() : letLoopRun(TURNS))));
+}
+
+function letLoopRun(turns: number): void {
+  if (turns > 0) {
+    setImmediate(letLoopRun, turns - 1);
+    return;
+  }
+  sliceEndMs = clock.monotonicMs() + SLICE_MS;
+  handOutOne();
+}
+
+function handOutOne(): void {
+  const [handOut] = waiting;
+  waiting.delete(handOut!);
+  if (handOut!()) waiting.add(handOut!);
+  isPlanned = false;
+  if (waiting.size > 0) plan();
+}
+
+const outside = new AsyncResource('warren');
+
+/** Begins work that all calls share outside the asynchronous context of its caller, and so outside the caller's trace. */
+export const detached = <Value>(run: () => Value): Value => outside.runInAsyncScope(run);
+
+/** Calls `then` when the loop has run for this time. The returned function cancels the call. */
+export function afterRunning(timers: Pick<Clock, 'after'>, delayMs: number, then: () => void): () => void {
+  const step = (leftMs: number): (() => void) =>
+    timers.after(Math.min(leftMs, STEP_MS), () => {
+      if (leftMs > STEP_MS) cancel = step(leftMs - STEP_MS);
+      else then();
+    });
+  let cancel = step(delayMs);
+  return () => cancel();
+}
+
+/** A shorter block costs no connection, and a longer one explains a loss only within this time after its end. */
+const LONG_BLOCK_MS = 10_000;
+
+/** Finds long blocks of the loop in the gaps between the ticks of a timer. */
+export class Blocks {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  #tickedMs: number | undefined;
+  #last: { readonly ms: number; readonly endMs: number } | undefined;
+
+  constructor(time: Pick<Clock, 'monotonicMs'> = clock) {
+    this.#clock = time;
+  }
+
+  tick(): void {
+    const endMs = this.#clock.monotonicMs();
+    const ms = endMs - (this.#tickedMs ?? endMs);
+    this.#tickedMs = endMs;
+    if (ms >= LONG_BLOCK_MS) this.#last = { ms, endMs };
+    else if (this.#last && endMs - this.#last.endMs > LONG_BLOCK_MS) this.#last = undefined;
+  }
+
+  /** The warning for a connection that ends now. Undefined: no block explains that. */
+  warning(): string | undefined {
+    // The socket can report its end before the timer runs.
+    this.tick();
+    if (this.#last === undefined) return undefined;
+    return (
+      `the connection has ended after the event loop was blocked, or the process paused, for ${Math.round(this.#last.ms / 1_000)} s, ` +
+      'so running jobs can run again: run long computations in a worker thread'
+    );
+  }
+}

@@ -1,0 +1,130 @@
+import { type ConsumeOptions, Consumer, type StopOptions } from '../consuming/consumer.ts';
+import { JobQuestions } from '../job-state/job-questions.ts';
+import { END_TIMEOUT_MS } from '../link/connection.ts';
+import { afterRunning } from '../link/event-loop.ts';
+import type { Link } from '../link/link.ts';
+import { type OnDuplicate, Publisher } from '../publishing/publisher.ts';
+import { type Checks, checked, shortText } from '../values/checks.ts';
+import type { WarrenError } from '../values/errors.ts';
+import { addOptions, type Body, messageWith, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
+import type { OpenTelemetry } from '../values/tracing.ts';
+
+/** The maximum time for which `close` waits for confirms. */
+const CLOSE_TIMEOUT_MS = 10_000;
+
+/** The operations of queues and exchanges on their common connection. */
+export class Broker {
+  readonly link: Link;
+  readonly otel: OpenTelemetry | undefined;
+  readonly questions: JobQuestions;
+  readonly #publisher: Publisher;
+  /** For messages with `mandatory: false`. */
+  readonly #optional: Publisher;
+  readonly #consumers = new Set<Consumer>();
+  /** Publishes that may not have reached a publisher yet. */
+  readonly #begun = new Set<Promise<void>>();
+  #closed: Promise<void> | undefined;
+  /** Ends the wait of `close` for confirms. */
+  #giveUp: (() => void) | undefined;
+
+  constructor(link: Link, otel?: OpenTelemetry) {
+    this.otel = otel;
+    this.link = link;
+    this.questions = new JobQuestions(link);
+    this.#publisher = new Publisher(link, true);
+    this.#optional = new Publisher(link, false);
+  }
+
+  /** Checks the options of a call that only warns of unknown ones. */
+  options<Options>(call: string, given: Options | undefined, checks: Checks<NoInfer<Options>>): Options {
+    return checked<Options>(call, given, checks, this.link.notices.warn);
+  }
+
+  /** Rejects instead of throwing. The method is not `async`, because that costs two more promises for each message. */
+  publish(
+    exchange: string,
+    routingKey: string,
+    body: Body,
+    given: PublishOptions | undefined,
+    onDuplicate?: OnDuplicate,
+  ): Promise<void> {
+    try {
+      const options = this.options('publish', given, PUBLISH);
+      const message = messageWith('the body', body, this.link.notices.warn);
+      message.exchange = exchange;
+      message.routingKey = shortText('routingKey', routingKey ?? '');
+      addOptions(message, options);
+      if (onDuplicate !== undefined) message.unique = true;
+      return (options.mandatory === false ? this.#optional : this.#publisher).publish(
+        message,
+        options.signal,
+        onDuplicate,
+      );
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Lets `close` wait for this publish, too. */
+  beforeClose(publish: Promise<void>): Promise<void> {
+    this.#begun.add(publish);
+    return publish.finally(() => this.#begun.delete(publish));
+  }
+
+  /** A worker gives `ended`, which is called when the consumer has ended, with the error that has ended it. */
+  consume(queue: string, options: ConsumeOptions, ended?: (error?: WarrenError) => void): Consumer {
+    const consumer = new Consumer(this, queue, { ...options, isOfWorker: ended !== undefined }, error => {
+      this.#consumers.delete(consumer);
+      ended?.(error);
+    });
+    this.#consumers.add(consumer);
+    return consumer;
+  }
+
+  /** `timeoutMs` limits the consumers. Publishes keep the time that `close` gives them, unless only a frozen node is left. */
+  stop(options: StopOptions): Promise<void> {
+    const stopped = Promise.all([...this.#consumers].map(consumer => consumer.stop(options))).then(() => this.close());
+    const { timeoutMs } = options;
+    if (timeoutMs === undefined) return stopped;
+    return stopped.finally(this.link.after(timeoutMs, () => void this.#endIfStranded()));
+  }
+
+  async #endIfStranded(): Promise<void> {
+    if (!(await this.link.leaveSilentNode())) return;
+    await this.link.connection(END_TIMEOUT_MS).catch(() => {
+      void this.#end();
+      this.link.destroy();
+    });
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<void> {
+    await Promise.all([...this.#consumers].map(consumer => consumer.close()));
+    const drained = Promise.allSettled([
+      ...this.#begun,
+      this.#publisher.drained(),
+      this.#optional.drained(),
+      this.questions.drained(),
+    ]);
+    await new Promise<void>(resolve => {
+      this.#giveUp = resolve;
+      if (this.link.isClosed) resolve();
+      void drained.then(() => resolve());
+    }).then(afterRunning(this.link, CLOSE_TIMEOUT_MS, () => this.#giveUp?.()));
+    await this.#end();
+  }
+
+  async #end(): Promise<void> {
+    this.#giveUp?.();
+    this.link.close();
+    this.questions.close();
+    this.#publisher.close();
+    this.#optional.close();
+    // The application may have opened consumers in the meantime.
+    await Promise.all([...this.#consumers].map(consumer => consumer.close()));
+  }
+}

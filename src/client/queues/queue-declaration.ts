@@ -1,0 +1,87 @@
+import { ARGUMENT_OF_OPTION, type QueueArgumentOptions } from '../../gen/queue-options.ts';
+import { DURATION_EXAMPLES, parseDuration } from '../../lib/typed-values.ts';
+import { type Check, type Checks, flag, milliseconds, orNone, refuse, shortText, whole } from '../values/checks.ts';
+import { WarrenError } from '../values/errors.ts';
+import { table, toFields, type Value } from '../values/fields.ts';
+import type { Broker } from './broker.ts';
+
+/** The options of a queue. */
+export interface QueueOptions extends QueueArgumentOptions {
+  /** `false`: the queue is not replicated, and lives in the memory of one node. */
+  readonly durable?: boolean;
+  /** Whether the queue is deleted with its last consumer. */
+  readonly autoDelete?: boolean;
+  /** Other arguments of AMQP 0-9-1. */
+  readonly arguments?: Readonly<Record<string, Value>>;
+}
+
+export function queueArguments(options: QueueOptions): Readonly<Record<string, Value | undefined>> {
+  const names = Object.entries(ARGUMENT_OF_OPTION) as [keyof QueueArgumentOptions, string][];
+  return { ...Object.fromEntries(names.map(([option, name]) => [name, options[option]])), ...options.arguments };
+}
+
+/** The node checks the rest. */
+const scalar: Check<unknown> = (name, value) =>
+  Number.isFinite(value) || ['string', 'boolean', 'bigint'].includes(typeof value)
+    ? value
+    : refuse(name, 'a number, a string or a boolean', value);
+
+/** Without one of these options, the queue has no such limit. */
+const LIMITS = [
+  'consumerTimeoutMs',
+  'expiresMs',
+  'messageTtlMs',
+  'maxMessages',
+  'maxBytes',
+  'rateLimit',
+  'groupRateLimit',
+];
+
+function checkOf(option: string): Check<unknown> {
+  const check = /Ms(Max)?$/.test(option) ? milliseconds() : scalar;
+  return LIMITS.includes(option) ? orNone(check) : check;
+}
+
+export const QUEUE: Checks<QueueOptions> = {
+  ...(Object.fromEntries(
+    Object.keys(ARGUMENT_OF_OPTION).map(option => [option, checkOf(option)]),
+  ) as Checks<QueueArgumentOptions>),
+  // The node ignores a limit that is no integer, as RabbitMQ does. For Infinity, that is the right result.
+  deliveryLimit: orNone((name, value) =>
+    value === Number.POSITIVE_INFINITY ? value : whole(Number.MIN_SAFE_INTEGER)(name, value),
+  ),
+  durable: flag,
+  autoDelete: flag,
+  arguments: table,
+};
+
+/** Adds the names of the options to a text in which a node names arguments or settings. */
+export function withOptions(text: string, argumentOf: Readonly<Record<string, string>> = ARGUMENT_OF_OPTION): string {
+  const words = new Set(text.split(/[^a-z-]+/));
+  const options = Object.keys(argumentOf).filter(option => words.has(argumentOf[option]!));
+  return options.length === 0 ? text : `${text} (option ${options.join(', ')})`;
+}
+
+/** A node refuses a duration in RabbitMQ's words, which name no unit. Returns the addition to such a refusal. */
+export const unitHints = (options: QueueArgumentOptions): string =>
+  (['track', 'maxAge', 'historyMaxAge'] as const)
+    .filter(name => options[name] !== undefined && parseDuration(String(options[name])) === undefined)
+    .map(name => `; ${name} must be a duration with a unit, such as ${DURATION_EXAMPLES}`)
+    .join('');
+
+/** Returns the name of the queue, which the broker chooses if none is given. */
+export async function declareQueue(broker: Broker, name: string, given: QueueOptions | undefined): Promise<string> {
+  const options = broker.options('queue', given, QUEUE);
+  const { durable = true, autoDelete = false } = options;
+  const request = {
+    name: shortText('name', name ?? ''),
+    durable,
+    autoDelete,
+    arguments: toFields(queueArguments(options)),
+  };
+  const declared = await broker.link.call('declareQueue', request).catch(({ code, message }: WarrenError) => {
+    throw new WarrenError(code, withOptions(message) + unitHints(options));
+  });
+  for (const warning of declared.warnings) broker.link.notices.warn(withOptions(warning));
+  return declared.name;
+}
