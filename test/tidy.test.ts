@@ -331,10 +331,12 @@ const KNOWS_EARLIER_VERSIONS: readonly string[] = [
   'src/message/worker-release.ts',
   // The leader of a shard.
   'src/cluster/shard/dead-letter-sender.ts',
+  'src/cluster/shard/payload-head.ts',
   'src/cluster/shard/replicated-shard.ts',
   'src/cluster/shard/shard-departures.ts',
   'src/cluster/shard/shard-leader-role.ts',
   // These files work on data directories that an earlier release has left.
+  'src/cluster/recovery/damaged-shard.ts',
   'src/cluster/recovery/sole-survivor.ts',
   'src/cluster/recovery/stamps.ts',
   'src/cluster/standby/promotion.ts',

@@ -1,7 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import type { GroupId, NodeId } from '../../lib/ids.ts';
 import type { Pulse } from '../../lib/pulse.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { epochOf } from '../../raft/epochs.ts';
 import type { RaftMessage } from '../../raft/messages.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
@@ -43,9 +42,8 @@ export class Peers {
   }
 
   connected(node: NodeId, link: PeerLink): void {
-    const { newestVersion, isStandby } = link.peer;
-    const roundTrips =
-      newestVersion >= VERSIONS.v0_8_0 && !isStandby && !this.#isStandby ? new RoundTrips() : undefined;
+    const { isStandby } = link.peer;
+    const roundTrips = !isStandby && !this.#isStandby ? new RoundTrips() : undefined;
     const connectedMs = this.#clock.monotonicMs();
     this.#byNode.set(node, { link, connectedMs, roundTrips, leaders: new Map(), assemblers: new WeakMap() });
   }

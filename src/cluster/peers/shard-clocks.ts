@@ -1,7 +1,5 @@
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
-import type { MessageFields } from '../../message/message-block.ts';
-import { timeOfShard } from '../../queue/commands/shard-time.ts';
 import type { ReportedTime } from '../metadata/lease-frames.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { VolatileShard } from '../shard/volatile-shard.ts';
@@ -47,26 +45,10 @@ export class ShardClocks {
     this.#aheadMs.set(group || -node, timeMs - this.#deps.wallMs());
   }
 
-  /** Returns the message with times of the home instead of times of day. Homes do that themselves once an upgrade from 0.7.0 is finished. */
-  converted(message: MessageFields, home: QueueHome): MessageFields {
-    const { notBeforeMs, notBeforeEachMs } = message;
-    if (notBeforeMs === undefined && notBeforeEachMs === undefined) return message;
+  /** Returns how far a home is ahead; 0 if that is less than a second. */
+  aheadMs(home: QueueHome): number {
     const aheadMs = this.#clockLeadMs(home);
-    if (aheadMs < AHEAD_MIN_MS) return message;
-    const nowMs = this.#deps.wallMs();
-    const convert = (dayMs: number): number =>
-      dayMs <= nowMs ? dayMs : timeOfShard(dayMs, nowMs + aheadMs, { lagMs: 0, aheadMs });
-    return {
-      ...message,
-      notBeforeMs: notBeforeMs && convert(notBeforeMs),
-      notBeforeEachMs: notBeforeEachMs?.map(convert),
-    };
-  }
-
-  /** Returns how far a home is ahead; 0 if that is less than `minMs`. */
-  aheadMs(home: QueueHome, minMs = AHEAD_MIN_MS): number {
-    const aheadMs = this.#clockLeadMs(home);
-    return aheadMs < minMs ? 0 : aheadMs;
+    return aheadMs < AHEAD_MIN_MS ? 0 : aheadMs;
   }
 
   #clockLeadMs(home: QueueHome): number {

@@ -9,7 +9,7 @@ import {
   type QueueId,
 } from '../../lib/ids.ts';
 import { runToEnd } from '../../lib/steps.ts';
-import { OLDEST_VERSION, VERSIONS } from '../../lib/versions.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { type Command, writeCommand } from '../../queue/commands/command-table.ts';
 import { DeadLetterEnd } from '../../queue/commands/commands.ts';
 import type { BodyReference } from '../../queue/commands/effects.ts';
@@ -148,7 +148,7 @@ class ReplayedShard implements SalvagedShard {
     const isLost = (body: BodyReference): boolean => hasLost(body.pieces ?? [body]);
     const lacksNotes = ({ notes = {} }: { readonly notes?: Notes | undefined }): boolean => hasLost(piecesOf(notes));
     // Messages return to their queues from consumers, which are gone. That must delete no auto-delete queue.
-    if (version >= OLDEST_VERSION)
+    if (version >= VERSIONS.v0_7_0)
       this.#appendAsLeader(...sessions.map(([node]) => ({ kind: 'keep-queues-of', node }) as const));
     this.#appendAsLeader(...sessions.map(([node, last]) => ({ kind: 'fence', node, incarnation: last }) as const), {
       kind: 'set-version',

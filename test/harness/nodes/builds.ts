@@ -22,6 +22,7 @@ export const RELEASES: readonly string[] = [
   RELEASE_0_5_0,
   '2de87e2a',
   '24e46e94',
+  '3b74e6e0',
 ];
 export const PREVIOUS_RELEASE = RELEASES.at(-1)!;
 

@@ -55,13 +55,10 @@ export class LeasedStream {
     const client = await this.#connect();
     if (client === undefined || this.brokeMs !== undefined) return;
     this.#client = client;
-    client.leaseGranted = () => {
-      this.isGranted ||= this.brokeMs === undefined;
-    };
     const request = { queue: this.queue, consumer: 1, tag: '', autoAck: false, exclusive: false, window };
     const opened = await client.session.consume({ ...request, arguments: new Map(), leaseKey: this.key });
     if (!opened.ok) return this.close();
-    if (opened.value.lease?.isPending === false) client.leaseGranted();
+    this.isGranted = opened.value.lease !== undefined && this.brokeMs === undefined;
     client.onDelivery = ({ body: job, number, receipt = 0 }) => {
       if (this.brokeMs !== undefined) return;
       const attempt = { job, stream: this, number, receipt };

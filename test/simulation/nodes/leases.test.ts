@@ -3,7 +3,7 @@ import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import { LeasedStream } from './leased-stream.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
-it('a job that runs when an upgrade is finished gets a lease', async () => {
+it('a job that runs when an upgrade is finished keeps its lease', async () => {
   const cluster = await ShellCluster.formed({
     version: OLDEST_VERSION,
     change: given => ({ ...given, finishUpgradeAfterMs: 3_000 }),
@@ -14,11 +14,8 @@ it('a job that runs when an upgrade is finished gets a lease', async () => {
   const stream = new LeasedStream(cluster, cluster.random, 'jobs', 1);
   void stream.open(1, () => {});
   await cluster.world.until('the job runs', () => stream.running.size === 1);
-  expect(stream.isGranted).toBe(false);
-  await cluster.world.until('the lease is granted', () => {
-    for (const { broker } of cluster.running()) broker.service?.checkTimeouts();
-    return stream.isGranted;
-  });
+  expect(stream.isGranted).toBe(true);
+  await cluster.world.until('the upgrade is finished', () => client.gateway.version > OLDEST_VERSION);
   stream.close();
   await cluster.world.run(4_000);
   expect(await client.count('jobs')).toBe(0);

@@ -349,7 +349,6 @@ export class ShellClient implements SessionListener {
   isHeld = false;
   onDelivery: (received: Received) => void = () => {};
   onResumed: () => void = () => {};
-  leaseGranted: () => void = () => {};
   /** Called when a publish is confirmed or refused. */
   onDecided: (number: number) => void = () => {};
   #sequence = 0;

@@ -10,7 +10,7 @@ import {
 } from '../../../src/cluster/shard/shard-frames.ts';
 import type { ShardLeaderPort } from '../../../src/cluster/shard/shard-link.ts';
 import type { GroupId, Incarnation, NodeId } from '../../../src/lib/ids.ts';
-import { NEWEST_VERSION, OLDEST_VERSION, VERSIONS } from '../../../src/lib/versions.ts';
+import { NEWEST_VERSION, VERSIONS } from '../../../src/lib/versions.ts';
 import { writeCommand } from '../../../src/queue/commands/command-table.ts';
 import { FrameKind } from '../../../src/replication/transport/frames.ts';
 import type { Frame } from './packet.ts';
@@ -123,7 +123,7 @@ export class SimGateway {
     );
     if (LATER_FEATURES.some(feature => node.cluster.swarm.workload[feature] !== undefined))
       client.request(out => writeCommand(out, { kind: 'require-version', version: NEWEST_VERSION }), undefined);
-    else if (node.cluster.swarm.workload.streams !== undefined) client.requireVersion(OLDEST_VERSION);
+    else if (node.cluster.swarm.workload.streams !== undefined) client.requireVersion(VERSIONS.v0_7_0);
     return client;
   }
 

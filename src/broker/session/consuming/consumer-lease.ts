@@ -1,6 +1,5 @@
 import type { Digest } from '../../../lib/digest.ts';
 import type { ConsumerId } from '../../../lib/ids.ts';
-import { VERSIONS } from '../../../lib/versions.ts';
 import { ask } from '../../gateway/ask-home.ts';
 import type { Home } from '../../gateway/gateway.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
@@ -17,18 +16,14 @@ export class ConsumerLease {
   readonly #consumer: ShardConsumer;
   readonly #key: Digest;
   #isGranted = false;
-  /** Whether the last request was too early, because an upgrade is not finished. */
-  isPending = false;
 
   constructor(consumer: ShardConsumer, key: Digest) {
     this.#consumer = consumer;
     this.#key = key;
   }
 
-  /** Gives the key to the shard. Returns whether it is accepted, or undefined if the request must be repeated later. */
-  async request(version: number): Promise<boolean | undefined> {
-    this.isPending = version < VERSIONS.v0_8_0;
-    if (this.isPending) return undefined;
+  /** Gives the key to the shard. Returns whether it is accepted. */
+  async request(): Promise<boolean> {
     const { home, id } = this.#consumer;
     this.#isGranted = (await ask(home, { kind: 'set-lease-key', consumer: id, key: this.#key })) === undefined;
     return this.#isGranted;

@@ -1,12 +1,11 @@
 import { failed } from '../../../lib/result.ts';
-import { VERSIONS } from '../../../lib/versions.ts';
 import { shortened } from '../../../message/text.ts';
 import { isRelease, isReleaseNumber, RELEASE_BYTES_MAX } from '../../../message/worker-release.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
 import type { PartitionCommand } from '../../gateway/ask-home.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { QueueOrder, Result } from '../../port/broker.ts';
-import { type BrokerError, noSuch, notBeforeUpgrade } from '../../port/broker-error.ts';
+import { type BrokerError, noSuch } from '../../port/broker-error.ts';
 import { STREAM_NAME_LENGTH_MAX } from '../../port/stream.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { checkNoHistory } from '../../topology/history-queues.ts';
@@ -77,8 +76,7 @@ export const QUEUE_ORDERS = {
   }),
   /** Takes the jobs of the lease with this id from their worker (R41). */
   releaseLease: row<number>({
-    refusal: (queue, _id, { version }) =>
-      version < VERSIONS.v0_8_0 ? notBeforeUpgrade('leases are') : checkNotStream(queue, 'a lease'),
+    refusal: queue => checkNotStream(queue, 'a lease'),
     event: id => ({ event: 'queue.lease.released', before: `${id}` }),
     command: id => ({ kind: 'release-lease', id }),
   }),

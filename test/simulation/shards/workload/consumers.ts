@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/lib/random.ts';
-import { OLDEST_VERSION, VERSIONS } from '../../../../src/lib/versions.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { SimNode } from '../sim-node.ts';
 import { drawReturn } from './delayed-messages.ts';
@@ -73,7 +73,7 @@ class Consumer {
         this.#asked.closed.add(subscription.keyOf(0).slice(0, -1));
         const leavesOften = this.#workload.swarm.leaves !== undefined;
         const isOrderly = this.#withdraw(subscription) && (leavesOften || subscription.id % 4 === 0);
-        if (isOrderly && this.#workload.cluster.version >= OLDEST_VERSION) subscription.end();
+        if (isOrderly && this.#workload.cluster.version >= VERSIONS.v0_7_0) subscription.end();
         subscription.close();
       });
     }

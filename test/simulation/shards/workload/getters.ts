@@ -1,7 +1,7 @@
 import type { ConsumerReceiver, Decision } from '../../../../src/broker/gateway/gateway.ts';
 import type { ConsumerId, QueueId } from '../../../../src/lib/ids.ts';
 import type { Random } from '../../../../src/lib/random.ts';
-import { OLDEST_VERSION } from '../../../../src/lib/versions.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
@@ -104,7 +104,7 @@ class Getter {
   /** Chooses a place in the queue that an operator has seen; a consumer may have the message by now. */
   #choose({ id }: QueueRecord): number | undefined {
     const { cluster, auditor } = this.#workload;
-    if (cluster.version < OLDEST_VERSION) return undefined;
+    if (cluster.version < VERSIONS.v0_7_0) return undefined;
     const queue = auditor.model(this.#workload.homeOf(id))?.queues.get(id);
     const messages = queue === undefined ? [] : [...queue.ready, ...queue.delayed, ...queue.suspects];
     return messages.length === 0 ? undefined : messages[this.#random.integer(0, messages.length - 1)]!.place;

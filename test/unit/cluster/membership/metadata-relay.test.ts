@@ -35,7 +35,6 @@ function sessionOf(started: number): NodeSession {
       isShortOfMemory: () => false,
       aheadMs: () => 0,
       replicaCount: () => 1,
-      inShardTime: message => message,
       placeQueue: () => ({ preferredShard: undefined }),
       delayShards: ONE_SHARD,
       isAlive: () => true,
