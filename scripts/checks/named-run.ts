@@ -26,6 +26,7 @@ const UNBUILT: ReadonlySet<string> = new Set([
   'simulate-reverts',
   'simulate-services',
   'simulate-jobs',
+  'simulate-lost-ends',
   'simulate-lost-shards',
   'simulate-journal',
   'simulate-read-errors',

@@ -87,6 +87,14 @@ export const SIMULATED: readonly Row[] = [
     full: [program('simulate-leases --seed $SEED --runs 30')],
   },
   {
+    name: 'simulate-lost-ends',
+    shows:
+      'workers with leases outlive failovers, forced switchovers, recoveries, restores and older disks, in the simulator: no job is done, has failed, or has a step without a run of its own',
+    paths: GUARANTEE,
+    short: [program('simulate-lost-ends --seed $SEED --runs 6')],
+    full: [program('simulate-lost-ends --seed $SEED --runs 120')],
+  },
+  {
     name: 'simulate-lost-shards',
     shows:
       'shards of five nodes lose their majority, and an operator recovers them, in the simulator: also twice, interrupted, and while the old replicas return; only what the command has announced is lost',

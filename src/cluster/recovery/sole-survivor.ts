@@ -1,8 +1,9 @@
+import { placesOf, shardOf } from '../../broker/records/topology-records.ts';
 import { ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, incarnation, METADATA_GROUP, type NodeId, type Term } from '../../lib/ids.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
-import { writeCommand } from '../../queue/commands/command-table.ts';
+import { type Command, writeCommand } from '../../queue/commands/command-table.ts';
 import { writeLeaderBatch, writePayloadHeader } from '../../queue/commands/entry-codec.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import { firstTermOf } from '../../raft/epochs.ts';
@@ -154,8 +155,8 @@ export async function becomeSoleVoter(
   for (const { group, timeMs = 0 } of await lastEntries({ recovered, findEntry: store.findEntry.bind(store) })) {
     if (!whole.includes(group)) continue;
     const beginning = { rest: rests.get(group), at: checkpoints.get(group), firstTerm: firstTerm(group) };
-    const command = version >= VERSIONS.v0_6_0 ? keepingQueues(running, timeMs) : undefined;
-    await continueAlone(recovered.get(group)!, self, store, { ...beginning, command });
+    const payloads = version >= VERSIONS.v0_6_0 ? firstEntries(metadata, group, timeMs) : [];
+    await continueAlone(recovered.get(group)!, self, store, { ...beginning, payloads });
   }
   const map = [
     ...[...absent, ...whole].map(group => recoverShard({ group, epoch, survivor: self, lastIndex: 0, running })),
@@ -163,8 +164,8 @@ export async function becomeSoleVoter(
   ];
   // Group 0 comes last: while it has its former members, the whole procedure can be repeated.
   const commands = [isStandby ? promoteStandby({ node: self }) : raiseVersion(version), ...(beginsEpoch ? map : [])];
-  const command = payloadOf([...commands, ...(isEarlier || asCopy ? pauseCommands(metadata) : [])]);
-  await continueAlone(recovered.get(METADATA_GROUP)!, self, store, { command, at: checkpoints.get(METADATA_GROUP) });
+  const payloads = [payloadOf([...commands, ...(isEarlier || asCopy ? pauseCommands(metadata) : [])])];
+  await continueAlone(recovered.get(METADATA_GROUP)!, self, store, { payloads, at: checkpoints.get(METADATA_GROUP) });
   // A later promotion must not return to them.
   await store.recoveryPoints.clear();
 }
@@ -187,22 +188,44 @@ function payloadOf(commands: readonly MetadataCommand[]): Uint8Array {
   return payload;
 }
 
+/** The number of commands with which an entry stays far below its limit. */
+const ENTRY_COMMANDS_MAX = 5_000;
+
 /**
- * Returns the first entry of a shard after the recovery, with the time of the one before it. Neither the end of the nodes' consumers nor the
- * time without a cluster may delete a queue.
+ * Returns the first entries of a shard after the recovery, with the time of the one before them. They end the nodes' consumers and leases before
+ * any message becomes due (R41). Neither that nor the time without a cluster may delete a queue.
  */
-function keepingQueues(nodes: readonly NodeId[], timeMs: number): Uint8Array {
-  const [commands, out] = [new ByteWriter(), new ByteWriter()];
-  for (const node of nodes) writeCommand(commands, { kind: 'keep-queues-of', node });
-  writeCommand(commands, { kind: 'use-queues' });
-  writePayloadHeader(out, timeMs);
-  writeLeaderBatch(out, nodes.length + 1, commands.finish());
-  return out.finish();
+function firstEntries({ members, topology, version }: MetadataMachine, group: GroupId, timeMs: number): Uint8Array[] {
+  const fences = members
+    .all()
+    .filter(({ lastIncarnation }) => lastIncarnation > 0)
+    .map(
+      ({ id, lastIncarnation }): Command => ({ kind: 'fence', node: id, incarnation: incarnation(lastIncarnation) }),
+    );
+  const leaseEnds = topology
+    .queues()
+    .flatMap(placesOf)
+    .filter(place => shardOf(place) === group)
+    .map(({ id }): Command => ({ kind: 'drop-lost', queue: id, positions: [], letters: [] }));
+  const all: Command[] = [
+    ...members.all().map(({ id }): Command => ({ kind: 'keep-queues-of', node: id })),
+    // Earlier versions have no leases, and count a fence as a failure.
+    ...(version >= VERSIONS.v0_8_0 ? [...fences, ...leaseEnds] : []),
+    { kind: 'use-queues' },
+  ];
+  return Array.from({ length: Math.ceil(all.length / ENTRY_COMMANDS_MAX) }, (_, i) => {
+    const some = all.slice(i * ENTRY_COMMANDS_MAX, (i + 1) * ENTRY_COMMANDS_MAX);
+    const [commands, out] = [new ByteWriter(), new ByteWriter()];
+    for (const command of some) writeCommand(commands, command);
+    writePayloadHeader(out, timeMs);
+    writeLeaderBatch(out, some.length, commands.finish());
+    return out.finish();
+  });
 }
 
 interface StartOptions {
   readonly rest?: SalvagedShard | undefined;
-  readonly command?: Uint8Array | undefined;
+  readonly payloads: readonly Uint8Array[];
   readonly firstTerm?: Term;
   /** The last entry whose effects the checkpoint contains. */
   readonly at: EntryId | undefined;
@@ -212,7 +235,7 @@ async function continueAlone(
   found: RecoveredGroup,
   self: NodeId,
   store: NodeStore,
-  { rest, command, at = NOTHING, firstTerm = 0 }: StartOptions,
+  { rest, payloads, at = NOTHING, firstTerm = 0 }: StartOptions,
 ): Promise<void> {
   const { group, hardState } = found;
   const term = Math.max(hardState.term, firstTerm) + 1;
@@ -220,7 +243,7 @@ async function continueAlone(
   const { index } = replaced.at(-1) ?? lastIdOf(found);
   const payload = encodeMembership({ ...NO_MEMBERS, voters: [self] });
   const entries: Entry[] = [...replaced, { kind: EntryKind.configuration, term, index: index + 1, payload }];
-  if (command !== undefined) entries.push({ kind: EntryKind.command, term, index: index + 2, payload: command });
+  entries.push(...payloads.map((payload, i) => ({ kind: EntryKind.command, term, index: index + 2 + i, payload })));
   const writes: GroupWrite[] = [{ group, hardState: { ...hardState, term, vote: self }, entries, base: undefined }];
   // Earlier entries may be damaged. The log begins after the checkpoint, so that other nodes are filled from that and not from them.
   if (at.index > found.base.last.index) {

@@ -7,7 +7,7 @@ import { FAILURE_MUTANTS } from './failure-mutants.ts';
 import { GATE_MUTANTS } from './gate-mutants.ts';
 import { HISTORY_MUTANTS } from './history-mutants.ts';
 import { JOB_MUTANTS } from './job-mutants.ts';
-import { LEASE_MUTANTS } from './lease-mutants.ts';
+import { LEASE_MUTANTS, LOST_END_MUTANTS } from './lease-mutants.ts';
 import { LEFT_OVER_MUTANTS } from './left-over-mutants.ts';
 import { LOST_SHARD_MUTANTS } from './lost-shard-mutants.ts';
 import { GROUP_MUTANTS } from './message-group-mutants.ts';
@@ -51,6 +51,7 @@ export const MUTANTS: readonly Quarry[] = [
   ...noticedBy('test/standalone/simulate-moves.ts', MOVE_MUTANTS),
   ...noticedBy('test/standalone/simulate-limits.ts', LIMIT_MUTANTS),
   ...noticedBy('test/standalone/simulate-leases.ts', LEASE_MUTANTS),
+  ...noticedBy('test/standalone/simulate-lost-ends.ts', LOST_END_MUTANTS),
   ...noticedBy('test/standalone/simulate-lost-shards.ts', LOST_SHARD_MUTANTS),
   ...noticedBy('test/standalone/simulate-disasters.ts', DISASTER_MUTANTS),
   ...noticedBy('test/standalone/simulate-journal.ts', JOURNAL_MUTANTS),

@@ -19,3 +19,23 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     runsMax: 10,
   },
 ];
+
+/** `test/standalone/simulate-lost-ends.ts` must notice these. */
+export const LOST_END_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'credit-outlives-term',
+    breaks: 'a node with an older disk gives the receipts of a worker to other jobs (R41)',
+    file: 'src/queue/rules/remembering/lease-holders.ts',
+    find: 'Math.min(consumer.deliverThrough, consumer.lastDelivery)',
+    replace: 'consumer.deliverThrough',
+    runsMax: 60,
+  },
+  {
+    name: 'promotion-keeps-leases',
+    breaks: 'the leases of a primary hold at its promoted standby (R41)',
+    file: 'src/cluster/recovery/sole-survivor.ts',
+    find: '[...fences, ...leaseEnds]',
+    replace: 'fences',
+    runsMax: 30,
+  },
+];

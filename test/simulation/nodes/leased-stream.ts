@@ -1,4 +1,5 @@
 import type { LeasedSettle } from '../../../src/broker/port/broker.ts';
+import { NO_PROPERTIES } from '../../../src/broker/port/reused-publish.ts';
 import type { Digest } from '../../../src/lib/digest.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { CLOSED_LEASE_MS, LEASE_MS } from '../../../src/message/job-lease.ts';
@@ -11,6 +12,9 @@ const SURE_AFTER_RENEWAL_MS = 25_000;
 const RENEW_EVERY_MS = 3_000;
 /** The time after which a worker leaves a node that does not answer. */
 const SILENCE_MS = 2_000;
+
+/** The name of a job ends with its number, up to 100. Its worker saves this number as the percent of its progress. */
+export const numberOf = (job: string): number => Number(/\d*$/.exec(job)![0]);
 
 export interface Attempt {
   readonly job: string;
@@ -124,10 +128,13 @@ export class LeasedStream {
     this.renewals++;
     const client = await this.#connect();
     const sent = [...this.#unconfirmed];
-    const settles = sent.map(({ receipt, how }): LeasedSettle => ({ first: receipt, last: receipt, how: how! }));
+    const settles = sent.map(({ receipt, how }): LeasedSettle => {
+      const result = how === 'settle' ? { properties: NO_PROPERTIES, body: Uint8Array.of(49) } : undefined;
+      return { first: receipt, last: receipt, how: how!, result };
+    });
     const progresses = [...this.running]
       .filter(({ receipt }) => receipt > 0)
-      .map(({ receipt }) => ({ receipt, text: Uint8Array.of(49), percent: 1 }));
+      .map(({ receipt, job }) => ({ receipt, text: Uint8Array.of(49), percent: numberOf(job) }));
     const { queue, key } = this;
     const answer = await client?.session.renewLease({
       queue,

@@ -13,6 +13,7 @@ import { releaseHolders } from '../earlier/earlier-isolation.ts';
 import { dateResults } from '../earlier/earlier-results.ts';
 import { leaveEarlierRules } from '../earlier/earlier-rules.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
+import { bringKeysToTerm } from '../remembering/lease-holders.ts';
 
 /**
  * The `latestExpiryMs` of an empty queue. With priorities or fair turns, messages are not delivered in the order of their arrival, so all
@@ -81,7 +82,10 @@ export function raiseVersion(state: ShardState, version: number): void {
   const hadIsolation = state.version >= VERSIONS.v0_5_0;
   const hadEarlierRules = state.version < VERSIONS.v0_6_0;
   const hadFixedResults = state.version < VERSIONS.v0_7_0;
+  const hadLastingCredit = state.version < VERSIONS.v1_0_0;
   state.raiseVersion(version);
+  // Otherwise a replica that is restored in this term would end credit that the others keep.
+  if (hadLastingCredit && state.version >= VERSIONS.v1_0_0) bringKeysToTerm(state);
   // The order of `queues` differs between replicas.
   const inOrder = (): QueueState[] => [...state.queues.values()].sort((a, b) => a.id - b.id);
   // Nothing would end the isolation of the consumers that hold suspects now.
