@@ -93,7 +93,7 @@ export class Listeners {
   readonly #httpServer: HttpServer;
   /** Listeners for operators and probes. They are open during the start, and until the node has stopped. */
   readonly #forOperators: readonly Listener[];
-  /** Listeners that open when the node serves clients. When it stops, they close first, in this order. */
+  /** Listeners that open when the node serves clients. */
   readonly #listeners: readonly Listener[];
   readonly #open = new Map<ClientListener, Listener>();
   readonly #ports = new Map<string, number>();
@@ -360,8 +360,8 @@ export class Listeners {
 
   async close(): Promise<void> {
     for (const port of this.#open.keys()) port.close();
-    for (const { server } of this.#listeners) await server.close();
-    for (const { server } of this.#forOperators) await server.close();
+    // Publishes are held meanwhile, so no client may wait for a silent one of another protocol.
+    await Promise.all([...this.#listeners, ...this.#forOperators].map(({ server }) => server.close()));
   }
 
   /** The listeners that are open. */
