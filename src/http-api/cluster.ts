@@ -49,7 +49,10 @@ export type MemoryUse = Readonly<Record<'messages' | 'streams' | 'histories' | '
 export type NodeRow = Partial<Rated<'mem_used' | 'sockets_used' | 'proc_used'>> & {
   readonly name: string;
   readonly type: string;
+  /** False for a node that is stopping, too. */
   readonly running: boolean;
+  /** Absent unless the node is stopping. It has a text for each worker whose running jobs the node waits for. */
+  readonly stopping?: { readonly waits_for: readonly string[] };
   readonly mem_alarm: boolean;
   readonly disk_free_alarm: boolean;
   readonly partitions: readonly string[];
@@ -154,8 +157,12 @@ export type Member = {
   readonly shards: number;
   readonly leads: number;
   readonly filling: number;
+  /** False for a node that is stopping, too. */
   readonly up: boolean;
   readonly leaving: boolean;
+  readonly stopping: boolean;
+  /** The workers whose running jobs a stopping node waits for. */
+  readonly waitsFor: readonly string[];
   /** `disk`, `cpu` or `network` while the node leads nothing because it is or was slow; otherwise empty. */
   readonly slow: string;
   /** Groups that have no majority without this node. 0 is the metadata. */

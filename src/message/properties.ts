@@ -152,10 +152,7 @@ export function trackedIdOf(bytes: Uint8Array): string | undefined {
   if (id !== undefined && id !== '') return jobIdOf(id);
   const flags = (bytes[0]! << 8) | bytes[1]!;
   if ((flags & PropertyFlag.correlationId) === 0) return undefined;
-  let at = headersStart(bytes, flags);
-  if (flags & PropertyFlag.headers) at += 4 + readU32(bytes, at);
-  if (flags & PropertyFlag.deliveryMode) at++;
-  if (flags & PropertyFlag.priority) at++;
+  const at = correlationIdStart(bytes, flags);
   return jobIdOf(decodeText(bytes, at + 1, at + 1 + bytes[at]!)) || undefined;
 }
 
@@ -163,14 +160,29 @@ export function trackedIdOf(bytes: Uint8Array): string | undefined {
 export function messageIdOf(bytes: Uint8Array): string | undefined {
   const flags = (bytes[0]! << 8) | bytes[1]!;
   if ((flags & PropertyFlag.messageId) === 0) return undefined;
-  let at = headersStart(bytes, flags);
-  if (flags & PropertyFlag.headers) at += 4 + readU32(bytes, at);
-  if (flags & PropertyFlag.deliveryMode) at++;
-  if (flags & PropertyFlag.priority) at++;
+  let at = correlationIdStart(bytes, flags);
   for (const flag of [PropertyFlag.correlationId, PropertyFlag.replyTo, PropertyFlag.expiration]) {
     if (flags & flag) at += 1 + bytes[at]!;
   }
   return decodeText(bytes, at + 1, at + 1 + bytes[at]!);
+}
+
+/** The address for replies in valid properties. */
+export function replyToOf(bytes: Uint8Array): string | undefined {
+  const flags = (bytes[0]! << 8) | bytes[1]!;
+  if ((flags & PropertyFlag.replyTo) === 0) return undefined;
+  let at = correlationIdStart(bytes, flags);
+  if (flags & PropertyFlag.correlationId) at += 1 + bytes[at]!;
+  return decodeText(bytes, at + 1, at + 1 + bytes[at]!);
+}
+
+/** The position of the correlation id, or of the next property if there is none. */
+function correlationIdStart(bytes: Uint8Array, flags: number): number {
+  let at = headersStart(bytes, flags);
+  if (flags & PropertyFlag.headers) at += 4 + readU32(bytes, at);
+  if (flags & PropertyFlag.deliveryMode) at++;
+  if (flags & PropertyFlag.priority) at++;
+  return at;
 }
 
 /** The position of the headers, or of the next property if there are none. */

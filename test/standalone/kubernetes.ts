@@ -122,8 +122,11 @@ class Load {
     criteria.push(note(`${name}: longest wait for a confirm`, measured));
   }
 
-  /** Like `during`, with new clients that publish and run jobs. Returns the time of their longest publish. */
-  async withJobs(name: string, act: () => Promise<unknown>): Promise<number> {
+  /**
+   * Like `during`, with new clients that publish and run jobs. Returns the time of their longest publish. AMQP workers have no lease, so
+   * they keep their jobs only if the stop is planned.
+   */
+  async withJobs(name: string, act: () => Promise<unknown>, isPlanned = false): Promise<number> {
     await this.#ask('begin-jobs');
     await this.during(name, act);
     const counts = await this.#ask('end-jobs');
@@ -132,6 +135,9 @@ class Load {
       fact(`${name}: workers lose their node`, counts.reconnects! > 0),
       none(`${name}: lost of ${counts.confirmed} jobs`, counts.lost!),
       none(`${name}: repeated jobs`, counts.repeated!),
+      fact(`${name}: AMQP workers lose their node`, counts.amqpReconnects! > 0),
+      none(`${name}: lost of ${counts.amqpConfirmed} jobs of AMQP workers`, counts.amqpLost!),
+      (isPlanned ? none : note)(`${name}: repeated jobs of AMQP workers`, counts.amqpRepeated!),
     );
     return counts.longestPublishMs!;
   }
@@ -632,9 +638,10 @@ async function jobs(): Promise<void> {
   await sh(printed('2. Install with Helm').split('\n')[0]!);
   await whole();
   const load = await new Load().start();
-  const step = (name: string, code: string) => load.withJobs(name, () => sh(code).then(() => whole()));
+  const step = (name: string, code: string, isPlanned = true) =>
+    load.withJobs(name, () => sh(code).then(() => whole()), isPlanned);
   const orderly = printed('In Kubernetes', 'docs/operate/test-a-failover.md').split('\n');
-  await step('a killed node', printed('5. Test a failover 2'));
+  await step('a killed node', printed('5. Test a failover 2'), false);
   await step('a deleted pod', orderly.slice(0, 2).join('\n'));
   await step('a rollout', orderly.slice(2).join('\n'));
 

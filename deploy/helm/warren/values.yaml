@@ -36,6 +36,9 @@ secondSecret: ""
 # The secret, the first user, the name and zone of a node, and `tls` below take precedence.
 # Do not change port numbers: the services and probes use the default ones, and the probes need the port for metrics.
 config: {}
+# The time after which Kubernetes kills a pod that stops. It also limits config.stopTimeoutMs, for which the chart's default is 30s.
+# Default: ten minutes, in which the cluster may still need the node, and stopTimeoutMs.
+terminationGracePeriodSeconds: null
 # Further environment variables of each node, as in the specification of a container. They replace variables of the chart.
 env: []
 # Further volumes of each node and their mounts, as in the specification of a pod: for example, the authority of an LDAP or OAuth 2 server.

@@ -17,7 +17,7 @@ spec:
     spec:
       serviceAccountName: warren
       # The preStop hook's wait and pause, the node's stopTimeoutMs, and some seconds more.
-      terminationGracePeriodSeconds: 630
+      terminationGracePeriodSeconds: 652
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -1,5 +1,7 @@
 # The configuration of every node; `warren help configuration` lists what else there is.
 dataDir: /var/lib/warren/data
+# A stop waits for running jobs. If you raise this time, raise terminationGracePeriodSeconds as much.
+stopTimeoutMs: 30000
 listen:
   host: 0.0.0.0
 # Who forms the cluster: once, when all of them are there and empty.

@@ -1,3 +1,4 @@
+import { awaitedTexts } from '../../broker/session/listing/node-stop.ts';
 import type { SampleRange } from '../../broker/operators/samples.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
@@ -26,6 +27,13 @@ export function clusterQuestions(node: ClusterNode, deps: ClusterQuestionsDepend
     homes: () => homesOf(node),
     running: runningLists(node, deps.work),
     state: (range?: SampleRange) => deps.status.collect(range),
-    members: () => node.members.overview.list(),
+    members: async () => {
+      const rows = await node.members.overview.list();
+      const nodes = rows.some(({ isStopping }) => isStopping) ? (await deps.status.collect()).nodes : [];
+      return rows.map(row => {
+        const stop = nodes.find(({ id }) => id === row.id)?.facts?.stop;
+        return { ...row, waitsFor: stop === undefined ? [] : awaitedTexts(stop) };
+      });
+    },
   } satisfies ClusterQuestions;
 }

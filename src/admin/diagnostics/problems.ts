@@ -1,5 +1,6 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { alarmsIn } from '../../broker/operators/node-facts.ts';
+import { awaitedText, type NodeStop, workersText } from '../../broker/session/listing/node-stop.ts';
 import {
   CONFIGURATION,
   commandIn,
@@ -98,6 +99,7 @@ function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generat
       const next = `${arePods ? START_POD : START_NODE}; ${risk}`;
       yield { level: 'error', text: `node ${name} does not answer`, next, about };
     }
+    if (facts?.stop !== undefined) yield* ofStop(name, facts.stop);
     if (diskAlarm) yield { level: 'error', text: `node ${name} has little disk space left`, next: ROOM, about };
     if (memoryAlarm) yield* memoryAlarmOf(node);
     if (facts?.reachedLimit !== undefined) {
@@ -122,6 +124,25 @@ function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generat
   else {
     const next = 'finish it when you no longer need to go back';
     yield { level: 'warning', text, next, command: 'warren cluster finish-upgrade', kind: 'upgrade' };
+  }
+}
+
+/** The workers have problems of their own, because not all users may read their names. */
+function* ofStop(name: string, { workers, named, leftMs }: NodeStop): Generator<Problem> {
+  const time = durationText(Math.ceil(leftMs / 1_000) * 1_000);
+  yield {
+    level: 'warning',
+    text: `node ${name} is stopping${workers > 0 ? `, and waits at most ${time} more for the running jobs of ${workersText(workers)}` : ''}`,
+    next: 'stop no other node until it is back',
+    about: { kind: 'node', name },
+  };
+  for (const worker of named) {
+    yield {
+      level: 'note',
+      text: `stopping node ${name} waits for ${awaitedText(worker)}`,
+      next: 'to stop the node at once, send it SIGINT; unacknowledged jobs are then delivered again',
+      about: { kind: 'connection', name: worker.connection },
+    };
   }
 }
 

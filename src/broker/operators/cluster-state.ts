@@ -62,6 +62,9 @@ export interface MemberState {
   readonly samples: Samples | undefined;
 }
 
+/** A node that stops still answers and votes, but counts as down. */
+export const isRunning = ({ up, facts }: MemberState): boolean => up && facts?.stop === undefined;
+
 /** Shards that would have no majority without the nodes of a zone. */
 export interface ZoneLoss {
   readonly zone: string;

@@ -19,7 +19,11 @@ export interface MemberRow {
   readonly address: string;
   /** The location, as `a/b` for zone b in zone a; empty if it is not known. */
   readonly zone: string;
+  /** False for a node that is stopping, too. */
   readonly isUp: boolean;
+  readonly isStopping: boolean;
+  /** The workers that a stopping node waits for, as texts. */
+  readonly waitsFor: readonly string[];
   /** The number of shards that the node has, or will have. */
   readonly shards: number;
   readonly leads: number;

@@ -2,6 +2,7 @@ import { recordBytesOf } from '../../queue/views/memory-view.ts';
 import type { LoginCounts } from '../service/login-attempts.ts';
 import type { ClientCounts } from '../session/listing/client-listing.ts';
 import type { NodeMemory } from './node-memory.ts';
+import type { NodeStop } from '../session/listing/node-stop.ts';
 import type { Numbers } from './samples.ts';
 import { msUntilExhausted } from './trend.ts';
 
@@ -117,6 +118,8 @@ export interface NodeFacts {
   readonly unfollowed?: readonly string[];
   /** Missing before 0.6.0. */
   readonly configurationProblems?: readonly ConfigurationProblem[];
+  /** Absent unless the node is stopping. */
+  readonly stop?: NodeStop | undefined;
   /** Absent if the node reports no spans. */
   readonly tracing?: TracingFacts | undefined;
 }

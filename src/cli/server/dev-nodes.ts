@@ -3,6 +3,7 @@ import { CLIENT_PORTS, isOffByDefault, PORT_NAMES, type PortName, portOption } f
 import { environmentName } from '../../node/config/environment.ts';
 import { OFF } from '../../node/config/option-kinds.ts';
 import { usableBytes } from '../../node/health/process-memory.ts';
+import { CLOSING_MS } from '../../node/job-wait.ts';
 
 /** The maximum number of nodes of `warren dev`. */
 export const NODES_MAX = 3;
@@ -75,6 +76,8 @@ export function environmentOf(i: number, options: DevOptions): Record<string, st
     // With a secret, a lone node would listen for a former cluster before it serves.
     WARREN_SECRET: nodes === 1 ? '' : DEV_SECRET,
     WARREN_AUTH_ANONYMOUS_USER: 'guest',
+    // This leaves no time to wait for running jobs.
+    WARREN_STOP_TIMEOUT_MS: String(CLOSING_MS),
     WARREN_LISTEN_HOST: host,
     ...(host === LOOPBACK
       ? { WARREN_LISTEN_AMQP_HOSTS: hasLoopback6() ? `${host},::1` : host }

@@ -53,6 +53,8 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
     let node: RunningNode | undefined;
     let isStopping = false;
     const stop = (signal: string): void => {
+      // The first call reports how the stop ends.
+      if (isStopping && signal === 'SIGINT') node?.stop().catch(() => {});
       if (isStopping) return;
       isStopping = true;
       logger.info({ signal }, 'stopping');
@@ -64,7 +66,7 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
       clock.after(config.stopTimeoutMs, () => resolve(0));
       // If the system allows no further thread, the node stops without the watchdog.
       new Worker(watchdog(config.stopTimeoutMs + WATCHDOG_MORE_MS), { eval: true }).on('error', () => {}).unref();
-      node.stop().then(
+      node.stop({ waitsForJobs: signal === 'SIGTERM' }).then(
         () => resolve(0),
         (error: Error) => resolve(complain(`the node did not stop cleanly: ${error.message}`)),
       );

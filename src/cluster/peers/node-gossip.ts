@@ -67,8 +67,9 @@ export class NodeGossip {
     this.tell();
   }
 
-  /** Whether the node has announced over its present link that it is leaving. */
+  /** Whether the node, which may be this one, has announced over its present link that it is leaving. */
   isLeaving(node: NodeId): boolean {
+    if (node === this.#deps.self) return this.#isLeaving;
     return this.#others.get(node)?.isLeaving === true && this.#deps.peers.link(node) !== undefined;
   }
 

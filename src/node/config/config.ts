@@ -344,7 +344,7 @@ export const OPTIONS: readonly Option[] = [
     8_000,
     500,
     3_600_000,
-    'time for a shutdown, in which the node hands over its shards and closes its connections',
+    'maximum time for a shutdown; the node waits for running jobs until six seconds before its end',
   ),
   choice('log.level', 'info', ['debug', 'info', 'warn', 'error'], 'lowest level of log messages'),
   choice('log.format', 'auto', ['json', 'text', 'auto'], 'auto: text on a terminal, JSON otherwise'),

@@ -38,6 +38,12 @@ function isForImage(path: string, environment: Environment): boolean {
   return path === 'loopbackUsers' && environment[RABBITMQ_VARIABLES.defaultPassword!] !== undefined;
 }
 
+/**
+ * Variables by which the systemd units replace a default, and yield to the file. Their names lack `WARREN_`, so the units also work with
+ * earlier releases.
+ */
+const DEFAULT_VARIABLES: Readonly<Record<string, string>> = { stopTimeoutMs: 'DEFAULT_STOP_TIMEOUT_MS' };
+
 export interface GivenValue {
   readonly value: OptionValue;
   /** `file`, `default`, or the name of the variable that was used. */
@@ -66,7 +72,8 @@ function givenValue(
 ): Result<GivenValue, string> {
   const { path, fallback, wanted, isSecret } = option;
   const own = environmentName(path);
-  const variable = environment[own] === undefined ? (RABBITMQ_VARIABLES[path] ?? own) : own;
+  const other = RABBITMQ_VARIABLES[path] ?? (file.has(path) ? undefined : DEFAULT_VARIABLES[path]);
+  const variable = environment[own] === undefined ? (other ?? own) : own;
   const text = environment[variable];
   const given = text ?? file.get(path);
   if (given === undefined) {
@@ -82,8 +89,8 @@ function givenValue(
     .find(found => found !== undefined);
   if (reference !== undefined) {
     const shown = isSecret ? `a reference such as \${NAME}` : reference;
-    const other = text === undefined ? `, or set ${own} in the environment` : '';
-    return failed(`${key} contains ${shown}, which is not replaced; write the value itself${other}`);
+    const advice = text === undefined ? `, or set ${own} in the environment` : '';
+    return failed(`${key} contains ${shown}, which is not replaced; write the value itself${advice}`);
   }
   // Nodes compare the secret, so it is used byte for byte, as in earlier releases.
   const isKept = option.isCompared || typeof given !== 'string' || (text === undefined && !isSecret);

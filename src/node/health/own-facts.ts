@@ -10,6 +10,7 @@ import type {
   Trends,
 } from '../../broker/operators/node-facts.ts';
 import type { NodeMemory } from '../../broker/operators/node-memory.ts';
+import type { NodeStop } from '../../broker/session/listing/node-stop.ts';
 import type { LoginCounts } from '../../broker/service/login-attempts.ts';
 import type { ClientCounts } from '../../broker/session/listing/client-listing.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -28,6 +29,7 @@ export interface OwnFactsDependencies {
   readonly clients: () => ClientCounts;
   readonly reachedLimit: () => string | undefined;
   readonly memory: () => NodeMemory;
+  readonly stop: () => NodeStop | undefined;
   readonly totals: () => NodeTotals;
   readonly trends: () => Trends;
   readonly listeners: () => readonly ListenerFacts[];
@@ -91,6 +93,7 @@ export class OwnFacts {
       certificateEndMs: this.#deps.certificateEndMs(),
       loginAttempts: this.#deps.loginAttempts(),
       tracing: this.#deps.tracing(),
+      stop: this.#deps.stop(),
       totals: this.#deps.totals(),
       trends: this.#deps.trends(),
       logins: this.#deps.logins(),

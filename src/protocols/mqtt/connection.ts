@@ -331,6 +331,7 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
 const DISMISSALS: Readonly<Record<Dismissal, Reason>> = {
   administration: Reason.administrativeAction,
   expired: Reason.maximumConnectTime,
+  stopping: Reason.serverShuttingDown,
   'handed-over': Reason.serverShuttingDown,
   displaced: Reason.sessionTakenOver,
   superseded: Reason.sessionTakenOver,

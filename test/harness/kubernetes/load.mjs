@@ -1,7 +1,7 @@
 // Runs in a pod with Warren's image: publishers with confirms and consumers on twelve queues, through the service, and a checker.
 // GET /flowing: waits until every queue confirms, and tells the longest wait for a confirm since the last call.
 // GET /pause: stops publishing. GET /end: also empties the queues, and counts.
-// GET /begin-jobs: starts clients of `warren.jobs`. GET /end-jobs: stops them when their jobs are done, and counts.
+// GET /begin-jobs: starts clients of `warren.jobs`, and AMQP workers. GET /end-jobs: stops them when their jobs are done, and counts.
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -19,8 +19,8 @@ const received = new Set();
 let [offered, repeats, unflagged, deliveredMs, isPublishing] = [0, 0, 0, 0, true];
 
 /** Does the work on a new connection whenever the last one has ended. */
-async function keep(work) {
-  while (Date.now() < END_MS) {
+async function keep(work, isOver = () => false) {
+  while (Date.now() < END_MS && !isOver()) {
     let connection;
     try {
       connection = await (ca ? open(url).catch(openSecured) : open(url));
@@ -29,7 +29,7 @@ async function keep(work) {
       await Promise.race([
         ended,
         new Promise((_, reject) => channel.on('error', reject)),
-        work(channel).then(() => ended),
+        work(channel, connection).then(() => ended),
       ]);
     } catch {
       connection?.close().catch(() => {});
@@ -118,9 +118,59 @@ async function beginJobs() {
   };
 }
 
+/** Plain AMQP workers, each with a queue of its own, to which it publishes a job every second. Returns the function that ends them. */
+function beginAmqpJobs() {
+  const [sent, done] = [new Set(), new Set()];
+  let [runs, connections, isOver] = [0, 0, false];
+  const current = [];
+  const work = async (channel, connection, i) => {
+    connections++;
+    current[i] = connection;
+    const { queue } = await channel.assertQueue(`shop-amqp-jobs-${i}`, { durable: true });
+    await channel.prefetch(5);
+    await channel.consume(queue, async message => {
+      if (message === null) return;
+      runs++;
+      await pause(JOB_MS);
+      try {
+        channel.ack(message);
+        done.add(message.properties.messageId);
+      } catch {
+        // The channel has closed, so the job comes again.
+      }
+    });
+    while (!isOver) {
+      const messageId = String(offered++);
+      channel.sendToQueue(queue, Buffer.alloc(0), { messageId, persistent: true });
+      await channel.waitForConfirms();
+      sent.add(messageId);
+      await pause(1_000);
+    }
+  };
+  let isEnded = false;
+  for (let i = 0; i < JOB_CLIENTS; i++)
+    void keep(
+      (channel, connection) => work(channel, connection, i),
+      () => isEnded,
+    );
+  return async () => {
+    isOver = true;
+    const lost = () => [...sent].filter(id => !done.has(id)).length;
+    // A job whose confirm was lost runs, too.
+    await pause(2 * JOB_MS);
+    for (const endMs = Date.now() + 90_000; lost() > 0 && Date.now() < endMs; ) await pause(1_000);
+    await pause(JOB_MS);
+    isEnded = true;
+    await Promise.allSettled(current.map(connection => connection.close()));
+    const amqpReconnects = connections - JOB_CLIENTS;
+    return { amqpConfirmed: sent.size, amqpLost: lost(), amqpRepeated: runs - done.size, amqpReconnects };
+  };
+}
+
 const answers = {
   '/begin-jobs': async () => {
-    endJobs = await beginJobs();
+    const ends = [await beginJobs(), beginAmqpJobs()];
+    endJobs = async () => Object.assign(...(await Promise.all(ends.map(end => end()))));
     return {};
   },
   '/end-jobs': () => endJobs(),

@@ -442,7 +442,8 @@ export class ServerCluster extends WarrenCluster {
     const started = this.nodes.filter(node => node.pid !== 0);
     for (const node of started) {
       signal(node.pid, 'SIGCONT');
-      signal(node.pid, 'SIGTERM');
+      // After SIGTERM, the node would wait for the unacknowledged messages of the test.
+      signal(node.pid, 'SIGINT');
     }
     await Promise.all(started.map(node => ended(node.pid, 10_000)));
     this.release();

@@ -115,6 +115,8 @@ describe('the manifests for Kubernetes', () => {
     const hookSeconds = Number(query.get('wait')) + Number(query.get('pause'));
     expect(portOf(container, port)).toBe(15_692);
     expect(hookSeconds).toBeGreaterThan(0);
-    expect(spec.template.spec!.terminationGracePeriodSeconds! - hookSeconds).toBeGreaterThan(15);
+    expect(spec.template.spec!.terminationGracePeriodSeconds! - hookSeconds).toBeGreaterThan(
+      Number(/^stopTimeoutMs: (\d+)$/m.exec(read('base/warren.yaml'))![1]) / 1_000 + 7,
+    );
   });
 });

@@ -81,13 +81,16 @@ interface NodeCardProps {
 }
 
 function NodeCard({ name, isUp, address, zone, slow, row, period, leads, ports, standing }: NodeCardProps) {
+  const stopping = row?.stopping;
   return (
     <article class={isUp ? 'node' : 'node down'}>
       <h2>
         <span class={isUp ? 'dot good' : 'dot bad'} /> {name}{' '}
         {slow !== '' && <Mark kind="bad">slow {slow === 'cpu' ? 'CPU' : slow}</Mark>}
+        {stopping && <Mark kind="warning">stopping</Mark>}
         <small>{isUp ? row?.uptime !== undefined && `up for ${duration(row.uptime)}` : 'does not answer'}</small>
       </h2>
+      {stopping && stopping.waits_for.length > 0 && <p>It waits for {stopping.waits_for.join(', ')}.</p>}
       {!isUp && (
         <p>
           The other nodes continue without it as long as they are the majority. Start it again on <code>{address}</code>

@@ -165,25 +165,27 @@ const Nodes = ({ nodes }: { readonly nodes: readonly NodeRow[] }) => (
         </tr>
       </thead>
       <tbody>
-        {nodes.map(({ name, running, mem_used, mem_resident = mem_used, disk_free, client_connections, uptime }) => (
-          <tr key={name}>
-            <td>
-              <span class={running ? 'dot good' : 'dot bad'} /> {nodeName(name)}
-            </td>
-            {running ? (
-              <>
-                <td class="number">{bytes(mem_resident)}</td>
-                <td class="number">{bytes(disk_free)}</td>
-                <td class="number">{count(client_connections)}</td>
-                <td class="number">{uptime === undefined ? '–' : duration(uptime)}</td>
-              </>
-            ) : (
-              <td colSpan={4} class="number bad">
-                does not answer
+        {nodes.map(
+          ({ name, running, stopping, mem_used, mem_resident = mem_used, disk_free, client_connections, uptime }) => (
+            <tr key={name}>
+              <td>
+                <span class={running ? 'dot good' : 'dot bad'} /> {nodeName(name)}
               </td>
-            )}
-          </tr>
-        ))}
+              {running ? (
+                <>
+                  <td class="number">{bytes(mem_resident)}</td>
+                  <td class="number">{bytes(disk_free)}</td>
+                  <td class="number">{count(client_connections)}</td>
+                  <td class="number">{uptime === undefined ? '–' : duration(uptime)}</td>
+                </>
+              ) : (
+                <td colSpan={4} class="number bad">
+                  {stopping ? 'stopping' : 'does not answer'}
+                </td>
+              )}
+            </tr>
+          ),
+        )}
       </tbody>
     </table>
   </section>

@@ -124,10 +124,31 @@ With `http`, Azure's load balancer sends clients only to a port that answers `GE
 PASSWORD_{{ sha256sum . | trunc 12 | upper }}
 {{- end }}
 
+{{/* The milliseconds of a number, or of a time such as 90s or 1m30s. The node refuses other values. */}}
+{{- define "warren.milliseconds" -}}
+{{- $ms := float64 . -}}
+{{- if and (kindIs "string" .) (not $ms) -}}
+  {{- range regexFindAll "[0-9.]+ *[a-z]+" (lower .) -1 -}}
+    {{- $unit := get (dict "ms" 1 "s" 1000 "m" 60000 "h" 3600000) (regexFind "ms|[a-z]" .) | default 0 -}}
+    {{- $ms = addf $ms (mulf (regexFind "[0-9.]+" .) $unit) -}}
+  {{- end -}}
+{{- end -}}
+{{ int64 $ms }}
+{{- end }}
+
+{{/* The preStop hook's wait and pause, the node's stopTimeoutMs, and some seconds more. */}}
+{{- define "warren.gracePeriod" -}}
+{{- $time := (include "warren.config" . | fromYaml).stopTimeoutMs -}}
+{{- range .Values.env }}{{ if and (eq .name "WARREN_STOP_TIMEOUT_MS") .value }}{{ $time = .value }}{{ end }}{{ end -}}
+{{ .Values.terminationGracePeriodSeconds | default (add 600 3 (div (include "warren.milliseconds" $time) 1000) 19) | int64 }}
+{{- end }}
+
 {{/* The configuration file of the nodes. The first three pods form the cluster, and further ones join it. */}}
 {{- define "warren.config" -}}
 {{- $name := include "warren.name" . -}}
 {{- $config := dict "dataDir" "/var/lib/warren/data" "listen" (dict "host" "0.0.0.0") -}}
+{{- /* Five nodes that all use up this time restart within Helm's five minutes. */ -}}
+{{- $_ := set $config "stopTimeoutMs" 30000 -}}
 {{- if (.Values.stream).enabled -}}
   {{- $_ := set $config.listen "streamPort" 5552 -}}
   {{- if .Values.tls.enabled -}}
@@ -155,6 +176,11 @@ PASSWORD_{{ sha256sum . | trunc 12 | upper }}
 {{- /* A section whose lines are all comments is null, and must not replace the chart's own. */ -}}
 {{- range $key, $value := .Values.config -}}
   {{- if not (kindIs "invalid" $value) }}{{ $config = mergeOverwrite $config (dict $key $value | deepCopy) }}{{ end -}}
+{{- end -}}
+{{- /* The node must end within a given grace period, of which the preStop hook's pause takes three seconds. */ -}}
+{{- with .Values.terminationGracePeriodSeconds -}}
+  {{- $leftMs := mul (sub (int64 .) 5) 1000 -}}
+  {{- if gt (include "warren.milliseconds" $config.stopTimeoutMs | int64) $leftMs }}{{ $_ := set $config "stopTimeoutMs" $leftMs }}{{ end -}}
 {{- end -}}
 {{- /* Helm reads `off` without quotes as false. */ -}}
 {{- range $section := list $config $config.listen -}}

@@ -22,6 +22,10 @@ export class ConsumerLease {
     this.#key = key;
   }
 
+  get isGranted(): boolean {
+    return this.#isGranted;
+  }
+
   /** Gives the key to the shard. Returns whether it is accepted. */
   async request(): Promise<boolean> {
     const { home, id } = this.#consumer;

@@ -45,13 +45,14 @@ import type { SocketCredit } from './socket-credit.ts';
 export const PERMIT_TRIES = 4;
 
 /**
- * Why a node has no room for another message of a consumer. `resting`: an operator has asked for it. `refused`: the client could not receive
+ * Why a node has no room for another message of a consumer. `resting`: an operator has asked for it. `stopping`: the node stops. `refused`: the client could not receive
  * a message, which others get now. `other-part`: earlier messages are in another shard. `prefetch`: the client has as many messages as it may.
  * `shared-prefetch`: it has them together with other consumers, or partitions of the queue. `no-credit`: it asks for no message. `slow-client`: its
  * connection has not taken the last ones.
  */
 export type ClientWait =
   | 'resting'
+  | 'stopping'
   | 'refused'
   | 'other-part'
   | 'prefetch'
@@ -74,6 +75,7 @@ export interface CreditedConsumer {
   readonly isEnding: boolean;
   readonly isSuspended: boolean;
   readonly isWithheld: boolean;
+  readonly isHeldBack: boolean;
   sendToClient(delivery: HomeDelivery): void;
 }
 
@@ -174,6 +176,7 @@ export class PartitionCredit implements PrefetchMember {
 
   /** Why the shard gets no credit, whatever the client has received. */
   get #standstill(): ClientWait | undefined {
+    if (this.consumer.isHeldBack) return 'stopping';
     if (this.consumer.isSuspended) return this.consumer.isWithheld ? 'no-credit' : 'resting';
     if (this.isYielding) return 'refused';
     if (this.isPaused) return 'other-part';

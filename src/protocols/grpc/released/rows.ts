@@ -45,8 +45,15 @@ export const vhostRow = ({ maxConnections, maxQueues, ...row }: ListRow<'vhosts'
   limits: given({ maxConnections, maxQueues }),
 });
 
-export const memberRow = ({ isUp, isLeaving, neededBy, ...row }: MemberRow) =>
-  create(MemberSchema, { ...row, up: isUp, leaving: isLeaving, neededBy: [...neededBy] });
+export const memberRow = ({ isUp, isLeaving, isStopping, neededBy, waitsFor, ...row }: MemberRow) =>
+  create(MemberSchema, {
+    ...row,
+    up: isUp,
+    leaving: isLeaving,
+    stopping: isStopping,
+    neededBy: [...neededBy],
+    waitsFor: [...waitsFor],
+  });
 
 export const permissionRow = ({ user, vhost, configure, write, read }: PermissionRecord) =>
   create(PermissionSchema, { user, vhost, configure, write, read });

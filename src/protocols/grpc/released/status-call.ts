@@ -54,6 +54,7 @@ function responseOf(report: ClusterState, found: readonly Problem[], maySeeQueue
         recordBytes: BigInt(Math.round(recordBytesOf(facts.memory.use))),
         recordBytesMax: BigInt(Math.round(facts.memory.recordBytesMax)),
       }),
+      stopping: facts?.stop !== undefined,
       isEmpty: report.lostMajority?.includes(node.name) === true,
       ...(pid === undefined ? {} : { pid }),
       ...(connections === undefined ? {} : { connections }),

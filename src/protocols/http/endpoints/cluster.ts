@@ -1,8 +1,9 @@
 import { countersNow, lengthsNow, QUEUE_TOTALS, ratesNow } from '../../../admin/lists/cluster-numbers.ts';
 import { type Counters, messageCounters } from '../../../admin/lists/counters.ts';
 import { exchangeTypeNames } from '../../../broker/exchange-types/exchange-type.ts';
-import type { ClusterState, MemberState } from '../../../broker/operators/cluster-state.ts';
+import { type ClusterState, isRunning, type MemberState } from '../../../broker/operators/cluster-state.ts';
 import { alarmsIn, type NodeFacts } from '../../../broker/operators/node-facts.ts';
+import { awaitedTexts } from '../../../broker/session/listing/node-stop.ts';
 import type { Samples } from '../../../broker/operators/samples.ts';
 import { BUILT_IN_PLUGINS } from '../../../broker/port/rabbitmq-plugins.ts';
 import { RABBITMQ_VERSION } from '../../../broker/port/rabbitmq-version.ts';
@@ -181,9 +182,10 @@ function forecastJson(facts: NodeFacts) {
 }
 
 /** If a node does not answer, its row has only the fields that other nodes know. */
-function nodeJson({ name, up, pid, diskAlarm, memoryAlarm, facts, samples }: MemberState) {
+function nodeJson(node: MemberState) {
+  const { name, pid, diskAlarm, memoryAlarm, facts, samples } = node;
   const alarms = { mem_alarm: memoryAlarm, disk_free_alarm: diskAlarm };
-  const about = { name: rabbitName(name), type: 'disc', running: up, ...alarms, partitions: [] };
+  const about = { name: rabbitName(name), type: 'disc', running: isRunning(node), ...alarms, partitions: [] };
   if (facts === undefined) return { ...about };
   const { dataDir, totals, residentBytes } = facts;
   return {
@@ -209,6 +211,7 @@ function nodeJson({ name, up, pid, diskAlarm, memoryAlarm, facts, samples }: Mem
     proc_total: PROCESSES_MAX,
     rates_mode: 'basic',
     being_drained: false,
+    ...(facts.stop && { stopping: { waits_for: awaitedTexts(facts.stop) } }),
     enabled_plugins: BUILT_IN_PLUGINS,
     applications: [{ name: 'rabbit', description: 'RabbitMQ', version: RABBITMQ_VERSION }],
     exchange_types: EXCHANGE_TYPES,

@@ -1,5 +1,5 @@
 import { whyNeeded } from '../../../admin/diagnostics/needed-by.ts';
-import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
+import { type ClusterState, isRunning } from '../../../broker/operators/cluster-state.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, type HttpResponse, ok } from '../requests/endpoint.ts';
 import { type JsonObject, toJsonText } from '../requests/json.ts';
@@ -45,9 +45,10 @@ const check = <Answer>(run: (call: Call, state: ClusterState) => HttpResponse<An
 const openCheck = <Answer>(run: (call: Call, state: ClusterState) => HttpResponse<Answer>) =>
   action('anybody', async (call: Call) => run(call, await call.management.state()));
 
-const isServing = openCheck((_call, { waiting }) =>
-  waiting === undefined ? ok(GOOD) : bad(`this node waits: ${waiting}`),
-);
+const isServing = openCheck((call, state) => {
+  if (ownMember(call, state)?.facts?.stop !== undefined) return bad('this node is stopping');
+  return state.waiting === undefined ? ok(GOOD) : bad(`this node waits: ${state.waiting}`);
+});
 
 /** Answers at all only if the node knows the cluster's metadata. */
 const hasMetadata = openCheck(() => ok(GOOD));
@@ -112,7 +113,7 @@ const connectionLimit = openCheck((call, state) => {
 
 /** Compares the running nodes with all members, including those that are down. */
 const allMembers = openCheck((_call, { nodes }) => {
-  const [online, target] = [nodes.filter(({ up }) => up).length, nodes.length];
+  const [online, target] = [nodes.filter(isRunning).length, nodes.length];
   if (online === target) return ok(GOOD);
   return bad(`target cluster size not reached: ${online} of ${target} nodes are online`, { online, target });
 });
@@ -120,13 +121,14 @@ const allMembers = openCheck((_call, { nodes }) => {
 const nodeHealth = check((call, state) => {
   const member = call.path.node === undefined ? ownMember(call, state) : memberNamed(call, state, call.path.node);
   if (member === undefined) throw notFound(`node '${call.path.node}'`);
-  return ok(member.up ? { status: 'ok' } : { status: 'failed', reason: `node ${member.name} does not answer` });
+  if (isRunning(member)) return ok({ status: 'ok' });
+  return ok({ status: 'failed', reason: `node ${member.name} ${member.up ? 'is stopping' : 'does not answer'}` });
 });
 
 const leaderless = { about: 'Fails if a shard has no leader', GET: withoutLeader };
 const service = { about: 'Fails while this node cannot serve clients', GET: isServing };
 
-const health = { about: 'The status is `failed` if the node does not answer', GET: nodeHealth };
+const health = { about: 'The status is `failed` if the node does not answer or is stopping', GET: nodeHealth };
 
 export const HEALTH_CHECKS = declared({
   '/health/checks/alarms': {

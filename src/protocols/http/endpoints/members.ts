@@ -11,7 +11,14 @@ const SWITCHOVER_WAIT_MS_MAX = 3_600_000;
 
 const listMembers = action('monitoring', async ({ management }: Call) => {
   const members = await management.members();
-  return ok(members.map(({ isUp, isLeaving, ...row }) => ({ ...row, up: isUp, leaving: isLeaving })));
+  return ok(
+    members.map(({ isUp, isLeaving, isStopping, ...row }) => ({
+      ...row,
+      up: isUp,
+      leaving: isLeaving,
+      stopping: isStopping,
+    })),
+  );
 });
 
 const changeMember = action(

@@ -1,0 +1,48 @@
+/**
+ * A connection that ends returns its unacknowledged messages, so each running job would run again. Therefore a node that stops delivers no
+ * more jobs, and closes a worker's connection when its last job has ended. The worker then continues at another node.
+ *
+ * - A worker is a connection that takes messages from a queue for which `isAwaited` holds, and acknowledges them.
+ * - Jobs with a lease outlast their connection, so they do not count.
+ * - A job may wait for a reply, so its connection still gets the messages of its `ReplyQueues`.
+ * - Other connections stay until the end, because a job may publish through them.
+ */
+import type { AwaitedWorker } from '../session/listing/node-stop.ts';
+import { connectionName } from '../session/listing/client-listing.ts';
+import type { Connection } from './connection.ts';
+
+/** The time for which a worker stays after its last job, because it may publish right after the acknowledgement. */
+export const AFTER_LAST_JOB_MS = 100;
+
+/** The workers of a node that stops. */
+export class LastJobs {
+  readonly #connections: () => Iterable<Connection>;
+  /** `jobs`: the most that the worker had. `idleSinceMs` is undefined while it has one. */
+  readonly #workers = new WeakMap<Connection, { readonly jobs: number; readonly idleSinceMs: number | undefined }>();
+
+  constructor(connections: () => Iterable<Connection>) {
+    this.#connections = connections;
+  }
+
+  /** Must be called regularly. Returns the workers with jobs, the most jobs first. With `mayClose`, the others are sent to other nodes. */
+  check(nowMs: number, mayClose: boolean): AwaitedWorker[] {
+    const awaited: AwaitedWorker[] = [];
+    for (const connection of [...this.#connections()]) {
+      connection.holdBackJobs();
+      const running = connection.runningJobs();
+      if (running.length === 0 && !this.#workers.has(connection)) continue;
+      const jobs = running.reduce((sum, { count }) => sum + count, 0);
+      const before = this.#workers.get(connection);
+      const most = Math.max(jobs, before?.jobs ?? 0);
+      const idleSinceMs = jobs > 0 ? undefined : (before?.idleSinceMs ?? nowMs);
+      this.#workers.set(connection, { jobs: most, idleSinceMs });
+      if (idleSinceMs === undefined) {
+        const row = connection.row();
+        const { clientName, user } = row;
+        const queue = running.find(({ count }) => count > 0)!.queue.name;
+        awaited.push({ connection: connectionName(row), clientName, user, queue, jobs, ended: most - jobs });
+      } else if (mayClose && nowMs >= idleSinceMs + AFTER_LAST_JOB_MS) void connection.sendAway();
+    }
+    return awaited.sort((a, b) => b.jobs - a.jobs);
+  }
+}

@@ -1,0 +1,269 @@
+import type { Channel, ConsumeMessage, Options } from 'amqplib';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { connect } from '../../src/client/client.ts';
+import { RheaClient } from '../harness/clients/rhea-client.ts';
+import { RawStompClient } from '../harness/clients/stomp-client.ts';
+import { runHere } from '../harness/nodes/run-warren.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { delay, eventually } from '../harness/waiting.ts';
+
+/** Far longer than a node keeps a worker without jobs. */
+const QUIET_MS = 400;
+const BODY = Buffer.from('job');
+
+let cluster: RunningCluster;
+
+/** A connection of amqplib, with the messages that its consumers have received. */
+async function client(node: number, name = '') {
+  const connection = await cluster.connect('guest', { node, name });
+  const channel = await connection.createConfirmChannel();
+  channel.on('error', () => {});
+  const self = {
+    connection,
+    channel,
+    isOpen: true,
+    closed: new Promise<unknown>(resolve => connection.once('close', resolve)),
+    async consume(queue: string, options: Options.Consume = {}, on: Channel = channel): Promise<ConsumeMessage[]> {
+      const received: ConsumeMessage[] = [];
+      await on.consume(queue, message => message && received.push(message), options);
+      return received;
+    },
+    async publish(queue: string, options: Options.Publish = {}): Promise<void> {
+      channel.sendToQueue(queue, BODY, options);
+      await channel.waitForConfirms();
+    },
+    async fill(queue: string, count: number, table: object = {}): Promise<void> {
+      await channel.assertQueue(queue, { durable: true, arguments: table });
+      for (let i = 0; i < count; i++) await self.publish(queue, { headers: { group: 'one' } });
+    },
+    ready: async (queue: string): Promise<number> => (await channel.checkQueue(queue)).messageCount,
+  };
+  connection.once('close', () => {
+    self.isOpen = false;
+  });
+  return self;
+}
+
+/** A worker with one running job of a new queue. */
+async function busyWorker(queue: string, node = 0, table: object = {}) {
+  const worker = await client(node, queue);
+  await worker.fill(queue, 1, table);
+  await worker.channel.prefetch(1);
+  const jobs = await worker.consume(queue);
+  await eventually('the job', () => jobs.length === 1);
+  return Object.assign(worker, { jobs, finish: () => worker.channel.ack(jobs[0]!) });
+}
+
+function stopping(node = 0) {
+  const state = { isOver: false, stopped: cluster.nodes[node]!.stop({ waitsForJobs: true }) };
+  void state.stopped.then(() => {
+    state.isOver = true;
+  });
+  return state;
+}
+
+const warren = (node: number, ...words: readonly string[]) =>
+  runHere([...words, '--address', `127.0.0.1:${cluster.ports[node]!.grpc}`]);
+const api = (path: string) =>
+  fetch(`http://127.0.0.1:${cluster.ports[1]!.management}/api/${path}`, {
+    headers: { authorization: `Basic ${btoa('guest:guest')}` },
+  });
+const isSafeToStop = async (node: number): Promise<boolean> =>
+  (await fetch(`http://127.0.0.1:${cluster.ports[node]!.metrics}/safe-to-stop`)).ok;
+const cutOff = (): string[] => cluster.warnings.splice(0).filter(text => text.includes('cut off'));
+
+async function restart(node = 0): Promise<void> {
+  await cluster.restart(node, {});
+  for (const one of cluster.nodes.keys()) await eventually('all replicas', () => isSafeToStop(one));
+}
+
+describe('a node of three that stops', () => {
+  beforeAll(async () => {
+    cluster = await RunningCluster.start(3, { stopTimeoutMs: '10m' });
+  });
+  afterAll(() => cluster.stop());
+
+  it('delivers no more jobs, and closes each worker when its last job has ended', async () => {
+    const other = await client(1);
+    const [slow, quick, parted] = [
+      await busyWorker('slow'),
+      await busyWorker('quick'),
+      await busyWorker('parted', 0, { 'x-parts': 2 }),
+    ];
+    const [idle, publisher, getter, poller] = [await client(0), await client(0), await client(0), await client(0)];
+    for (const queue of ['idle', 'polled']) await other.fill(queue, 0);
+    for (const queue of ['got', 'stomp', 'rhea', 'grpc']) await other.fill(queue, 1);
+    await idle.consume('idle');
+    const got = await getter.channel.get('got');
+    const stomp = await RawStompClient.enter(cluster.ports[0]!.stomp);
+    stomp.send('SUBSCRIBE', { id: 1, destination: '/amq/queue/stomp', ack: 'client-individual' });
+    const stompJob = await stomp.next('MESSAGE');
+    const rhea = await RheaClient.connect(cluster.ports[0]!.amqp);
+    const receiver = await rhea.receiver('/queues/rhea');
+    const rheaJob = await receiver.next();
+    const own = await connect(`127.0.0.1:${cluster.ports[0]!.grpc}`, { onError() {} });
+    const ownJob = (await own.existingQueue('grpc').consume({ prefetch: 1 })[Symbol.asyncIterator]().next()).value;
+
+    const node = stopping();
+    expect(String(await idle.closed)).toMatch(/320.*shutdown/);
+    const queues = ['slow', 'quick', 'parted', 'got', 'stomp', 'rhea', 'grpc', 'polled'];
+    for (const queue of queues) await publisher.publish(queue);
+    // A client without jobs must not take the queue for empty.
+    await expect(poller.channel.get('polled')).rejects.toThrow();
+    expect(await getter.channel.get('got')).toBe(false);
+    await receiver.drain();
+    await expect(cluster.connect('guest')).rejects.toThrow(/ECONNREFUSED/);
+
+    // The publish after the last acknowledgement is confirmed.
+    quick.finish();
+    await quick.publish('idle');
+    await quick.closed;
+    parted.finish();
+    getter.channel.ack(got as ConsumeMessage);
+    stomp.send('ACK', { id: stompJob.headers.ack });
+    rheaJob.delivery.accept();
+    expect(ownJob.ack()).toBe(true);
+    const rheaClosed = new Promise(resolve => rhea.connection.once('connection_close', resolve));
+    await Promise.all([parted.closed, getter.closed, rheaClosed]);
+    expect(await stomp.closed()).toEqual(['ERROR']);
+    await delay(QUIET_MS);
+    expect([node.isOver, slow.isOpen, publisher.isOpen]).toEqual([false, true, true]);
+
+    slow.finish();
+    await node.stopped;
+    await own.close();
+    expect([slow.jobs.length, quick.jobs.length, parted.jobs.length, receiver.waiting]).toEqual([1, 1, 1, 0]);
+    for (const queue of queues) {
+      expect([queue, await other.ready(queue)]).toEqual([queue, 1]);
+      expect(await other.channel.get(queue)).toMatchObject({ fields: { redelivered: false } });
+    }
+    expect(cutOff()).toEqual([]);
+    await restart();
+  });
+
+  it('lets a job get its replies, and other workers get everything else', async () => {
+    const other = await client(1);
+    const worker = await busyWorker('asking');
+    for (const queue of ['requests', 'replies', 'polled-replies', 'automatic']) await other.fill(queue, 0);
+    await other.fill('single', 0, { 'x-single-active-consumer': true });
+    await other.fill('grouped', 1, { 'x-group-header': 'group' });
+    const grouped = await worker.consume('grouped');
+    await eventually('the first of the group', () => grouped.length === 1);
+    const [replies, automatic] = [await worker.consume('replies'), await worker.consume('automatic', { noAck: true })];
+    await worker.consume('single');
+    const [singles, nextOfGroup] = [await other.consume('single'), await other.consume('grouped')];
+    const second = await worker.connection.createChannel();
+
+    const node = stopping();
+    await delay(QUIET_MS);
+    await worker.publish('requests', { replyTo: 'replies' });
+    await worker.publish('requests', { replyTo: '/queues/polled-replies' });
+    worker.channel.ack(grouped[0]!);
+    for (const queue of ['replies', 'polled-replies', 'automatic', 'single']) await other.publish(queue);
+    await other.publish('grouped', { headers: { group: 'one' } });
+    await eventually('all messages', () => [replies, automatic, singles, nextOfGroup].every(one => one.length === 1));
+    expect(await worker.channel.get('polled-replies', { noAck: true })).not.toBe(false);
+
+    // A consumer that begins now gets nothing, and the last reply counts as a job.
+    await other.publish('asking');
+    const late = await worker.consume('asking', {}, second);
+    worker.finish();
+    await delay(QUIET_MS);
+    expect([worker.isOpen, late.length]).toEqual([true, 0]);
+    worker.channel.ack(replies[0]!);
+    await node.stopped;
+    expect([await other.ready('replies'), await other.ready('asking')]).toEqual([0, 1]);
+    await restart();
+  });
+
+  it('is shown as stopping, counts as down, and can be told to wait no longer', async () => {
+    await busyWorker('holding');
+    const node = stopping();
+    const awaited = 'client holding of user guest with 1 job of queue holding';
+    await eventually('the other nodes to know', async () => !(await isSafeToStop(1)) && !(await isSafeToStop(2)));
+    for (const asked of [0, 1]) {
+      const { out: status } = await warren(asked, 'status');
+      expect(status).toMatch(/node-0 +\d+ +stopping/);
+      expect(status).toContain(`stopping node node-0 waits for ${awaited}`);
+      expect(status).not.toContain('does not answer');
+      const { out: members } = await warren(asked, 'cluster', 'members');
+      expect(members).toMatch(/node-0 +stopping/);
+      expect(members).toContain(`node-0 is stopping, and waits for ${awaited}.`);
+      expect(members).toContain('Keep node-1, node-2 running');
+    }
+    expect(await (await api('nodes/rabbit@node-0')).json()).toMatchObject({
+      running: false,
+      stopping: { waits_for: [awaited] },
+    });
+    for (const check of ['reached-target-cluster-size', 'node-is-quorum-critical'])
+      expect((await api(`health/checks/${check}`)).status).toBe(503);
+
+    await cluster.nodes[0]!.stop();
+    expect(node.isOver).toBe(true);
+    expect(cutOff()).toEqual([expect.stringContaining('the wait was interrupted')]);
+    await restart();
+  });
+
+  it('waits for no lease, stream or temporary queue', async () => {
+    const own = await connect(`127.0.0.1:${cluster.ports[0]!.grpc}`, { onError() {} });
+    const jobs = await own.jobs('leased');
+    let isRunning = false;
+    jobs.work(() => {
+      isRunning = true;
+      return new Promise(() => {});
+    });
+    await jobs.publish({});
+    const reader = await client(0);
+    await reader.fill('stream', 1, { 'x-queue-type': 'stream' });
+    await reader.channel.prefetch(1);
+    const held = [await reader.consume('stream', { arguments: { 'x-stream-offset': 'first' } })];
+    for (const options of [{ exclusive: true }, { autoDelete: true }]) {
+      const { queue } = await reader.channel.assertQueue('', options);
+      held.push(await reader.consume(queue));
+      await reader.publish(queue);
+    }
+    await eventually('all deliveries', () => isRunning && held.every(one => one.length === 1));
+    await stopping().stopped;
+    expect(cutOff()).toEqual([]);
+    await own.stop({ timeoutMs: 0 });
+    await restart();
+  });
+
+  it('still votes when a second node goes, and waits no longer without a majority', async () => {
+    const [first, second] = [await busyWorker('first'), await busyWorker('second')];
+    const node = stopping();
+    await cluster.nodes[2]!.end();
+    const other = await client(1);
+    first.finish();
+    await other.publish('second');
+    await first.closed;
+    expect([node.isOver, second.isOpen, await other.ready('first')]).toEqual([false, true, 0]);
+    await cluster.nodes[1]!.end();
+    await node.stopped;
+    expect(cutOff()).toEqual([expect.stringContaining('no majority')]);
+  });
+});
+
+describe('the only node that stops', () => {
+  beforeAll(async () => {
+    cluster = await RunningCluster.start(1, { stopTimeoutMs: '9s' });
+  });
+  afterAll(() => cluster.stop());
+
+  it('stays open until its deadline, and then names the time that would have been enough', async () => {
+    const worker = await client(0);
+    await worker.fill('jobs', 3);
+    await worker.channel.prefetch(2);
+    const jobs = await worker.consume('jobs');
+    await eventually('two jobs', () => jobs.length === 2);
+    const node = stopping();
+    worker.channel.ack(jobs[0]!);
+    const late = await client(0);
+    const lateJobs = await late.consume('jobs');
+    await delay(QUIET_MS);
+    await late.publish('jobs');
+    await node.stopped;
+    expect([jobs.length, lateJobs.length]).toEqual([2, 0]);
+    expect(cutOff()).toEqual([expect.stringContaining('"stopTimeoutMs: 12s" would have covered them')]);
+  });
+});
