@@ -1,6 +1,11 @@
-import { type AwaitedWorker, awaitedTexts, type NodeStop, WORKERS_NAMED_MAX } from '../broker/session/listing/node-stop.ts';
 import type { BrokerService } from '../broker/service/broker-service.ts';
 import { AFTER_LAST_JOB_MS } from '../broker/service/last-jobs.ts';
+import {
+  type AwaitedWorker,
+  awaitedTexts,
+  type NodeStop,
+  WORKERS_NAMED_MAX,
+} from '../broker/session/listing/node-stop.ts';
 import { type Clock, until } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 

@@ -1,4 +1,4 @@
-import type { Channel, ConsumeMessage, Options } from 'amqplib';
+import type { Channel, ConsumeMessage, GetMessage, Options } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/client.ts';
 import { RheaClient } from '../harness/clients/rhea-client.ts';
@@ -119,10 +119,10 @@ describe('a node of three that stops', () => {
     await quick.publish('idle');
     await quick.closed;
     parted.finish();
-    getter.channel.ack(got as ConsumeMessage);
+    getter.channel.ack(got as GetMessage);
     stomp.send('ACK', { id: stompJob.headers.ack });
     rheaJob.delivery.accept();
-    expect(ownJob.ack()).toBe(true);
+    expect(ownJob!.ack()).toBe(true);
     const rheaClosed = new Promise(resolve => rhea.connection.once('connection_close', resolve));
     await Promise.all([parted.closed, getter.closed, rheaClosed]);
     expect(await stomp.closed()).toEqual(['ERROR']);

@@ -43,6 +43,14 @@ export const FAULTS: readonly Row[] = [
     full: [program('running-jobs --seed $SEED')],
   },
   {
+    name: 'planned-restarts',
+    shows:
+      '5,000 jobs of up to 20 s, with workers of four protocols and without leases, pass ten rolling restarts, and none runs twice',
+    paths: 'src/node src/broker/service src/broker/session src/protocols src/client',
+    short: [program('planned-restarts --seed $SEED --jobs 500 --rounds 1')],
+    full: [program('planned-restarts --seed $SEED')],
+  },
+  {
     name: 'lost-workers',
     shows: 'how soon a job runs again after its worker is killed, killed with its node, or silent',
     paths: 'src/queue/rules/settling src/protocols/grpc src/message/job-lease.ts',

@@ -1,5 +1,5 @@
-import { awaitedTexts } from '../../broker/session/listing/node-stop.ts';
 import type { SampleRange } from '../../broker/operators/samples.ts';
+import { awaitedTexts } from '../../broker/session/listing/node-stop.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { askLeader } from './ask-leader.ts';

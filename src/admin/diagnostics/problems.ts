@@ -1,6 +1,5 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { alarmsIn } from '../../broker/operators/node-facts.ts';
-import { awaitedText, type NodeStop, workersText } from '../../broker/session/listing/node-stop.ts';
 import {
   CONFIGURATION,
   commandIn,
@@ -15,6 +14,7 @@ import { DEPENDENTS } from '../../broker/operators/shard-recovery.ts';
 import { BEHIND_REPORTED_MS, standbyAlarmText, standbyState } from '../../broker/operators/standby-row.ts';
 import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
+import { awaitedText, type NodeStop, workersText } from '../../broker/session/listing/node-stop.ts';
 import type { Finding } from '../../http-api/topology.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { WaitingSchedules } from '../../service-definitions/schedule/progress.ts';

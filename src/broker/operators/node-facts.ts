@@ -1,8 +1,8 @@
 import { recordBytesOf } from '../../queue/views/memory-view.ts';
 import type { LoginCounts } from '../service/login-attempts.ts';
 import type { ClientCounts } from '../session/listing/client-listing.ts';
-import type { NodeMemory } from './node-memory.ts';
 import type { NodeStop } from '../session/listing/node-stop.ts';
+import type { NodeMemory } from './node-memory.ts';
 import type { Numbers } from './samples.ts';
 import { msUntilExhausted } from './trend.ts';
 

@@ -7,8 +7,9 @@
  * - A job may wait for a reply, so its connection still gets the messages of its `ReplyQueues`.
  * - Other connections stay until the end, because a job may publish through them.
  */
-import type { AwaitedWorker } from '../session/listing/node-stop.ts';
+
 import { connectionName } from '../session/listing/client-listing.ts';
+import type { AwaitedWorker } from '../session/listing/node-stop.ts';
 import type { Connection } from './connection.ts';
 
 /** The time for which a worker stays after its last job, because it may publish right after the acknowledgement. */

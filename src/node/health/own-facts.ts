@@ -10,9 +10,9 @@ import type {
   Trends,
 } from '../../broker/operators/node-facts.ts';
 import type { NodeMemory } from '../../broker/operators/node-memory.ts';
-import type { NodeStop } from '../../broker/session/listing/node-stop.ts';
 import type { LoginCounts } from '../../broker/service/login-attempts.ts';
 import type { ClientCounts } from '../../broker/session/listing/client-listing.ts';
+import type { NodeStop } from '../../broker/session/listing/node-stop.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Config } from '../config/config.ts';
 import { isPod } from '../config/pod-variables.ts';

@@ -5,7 +5,7 @@
 import { getOrCreate } from '../../../src/lib/maps.ts';
 import { nowMs } from '../waiting.ts';
 
-/** The closed list of causes. */
+/** The closed list of causes. The planned restart of a node is none, unless its deadline cuts a job off. */
 export type Cause = 'threw' | 'timed out' | 'replayed' | Interruption;
 type Interruption = 'worker killed' | 'stopped at a deadline' | 'connection lost';
 

@@ -3,10 +3,10 @@ import { type Counters, messageCounters } from '../../../admin/lists/counters.ts
 import { exchangeTypeNames } from '../../../broker/exchange-types/exchange-type.ts';
 import { type ClusterState, isRunning, type MemberState } from '../../../broker/operators/cluster-state.ts';
 import { alarmsIn, type NodeFacts } from '../../../broker/operators/node-facts.ts';
-import { awaitedTexts } from '../../../broker/session/listing/node-stop.ts';
 import type { Samples } from '../../../broker/operators/samples.ts';
 import { BUILT_IN_PLUGINS } from '../../../broker/port/rabbitmq-plugins.ts';
 import { RABBITMQ_VERSION } from '../../../broker/port/rabbitmq-version.ts';
+import { awaitedTexts } from '../../../broker/session/listing/node-stop.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
 import { columnsOf, picked } from '../requests/list-query.ts';

@@ -121,8 +121,8 @@ const allMembers = openCheck((_call, { nodes }) => {
 const nodeHealth = check((call, state) => {
   const member = call.path.node === undefined ? ownMember(call, state) : memberNamed(call, state, call.path.node);
   if (member === undefined) throw notFound(`node '${call.path.node}'`);
-  if (isRunning(member)) return ok({ status: 'ok' });
-  return ok({ status: 'failed', reason: `node ${member.name} ${member.up ? 'is stopping' : 'does not answer'}` });
+  const reason = `node ${member.name} ${member.up ? 'is stopping' : 'does not answer'}`;
+  return ok(isRunning(member) ? { status: 'ok' } : { status: 'failed', reason });
 });
 
 const leaderless = { about: 'Fails if a shard has no leader', GET: withoutLeader };

@@ -100,6 +100,7 @@ function divided(workers: readonly string[], isInOrder: boolean, prefetch = 0) {
     const client = {
       isSuspended: false,
       isWithheld: false,
+      isHeldBack: false,
       prefetch: 0,
       numbers: new DeliveryNumbers<PartitionConsumer>(false),
       defer: () => false,
