@@ -52,6 +52,8 @@ export type JobStates = {
   readonly silent_queues?: readonly string[];
   /** Set if a cancellation has deleted dead letters of the job. */
   readonly deleted_dead_letters?: number;
+  /** Set if a revocation has left out queues with `x-track` that the user may not read. */
+  readonly partial?: boolean;
 };
 
 type Results = {

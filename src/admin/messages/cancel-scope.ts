@@ -1,3 +1,5 @@
+import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import { deadLetterQueues } from '../../broker/operators/dead-letter-queues.ts';
 import type { Cancel } from '../../broker/operators/message-status.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
@@ -12,6 +14,27 @@ const ALL_MARKED_MAX = 20;
 export interface Revocation {
   /** The names of the queues in which the job is likely to arrive later. */
   readonly expectedIn: readonly string[] | undefined;
+  readonly keepsDeadLetters: boolean;
+}
+
+/**
+ * Leaves out the dead-letter queues, in which a mark would cancel the job's dead letter. The target of a queue that only delays messages
+ * is none.
+ */
+export function withoutDeadLetterQueues(
+  gateway: Pick<ClusterGateway, 'topology' | 'router' | 'settings'>,
+  vhost: string,
+  queues: readonly QueueRecord[],
+): readonly QueueRecord[] {
+  const { topology, settings } = gateway;
+  const targets = topology.shownQueues(vhost).flatMap(source => {
+    const { deadLetter, messageTtlMs, track } = settings.of(source);
+    const isDelayed = (target: QueueRecord): boolean =>
+      messageTtlMs !== undefined && (track === undefined || settings.of(target).deadLetter !== undefined);
+    return deadLetterQueues(gateway, vhost, deadLetter ?? {}).filter(one => one.id !== source.id && !isDelayed(one));
+  });
+  const ids = new Set(targets.map(({ id }) => id));
+  return queues.filter(({ id }) => !ids.has(id));
 }
 
 /** Cancels a job, and chooses the queues that get its mark. They are `asked` in the answer. */
@@ -19,7 +42,7 @@ export async function cancelIn(
   deps: AskingDependencies & { readonly gateway: StatesGateway },
   queues: readonly QueueRecord[],
   id: string,
-  mark: Pick<Exclude<Cancel, boolean>, 'number' | 'freesIdIn'>,
+  mark: Pick<Exclude<Cancel, boolean>, 'number' | 'freesIdIn' | 'isSpared'>,
   revocation: Revocation | undefined,
 ): Promise<Result<MessageStates>> {
   const cancel = (marksIn: (queue: QueueRecord) => boolean) =>

@@ -33,6 +33,10 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
     ...JOB,
     revoke: ['boolean', 'Whether a job with this id is also cancelled if it arrives later.'],
     expected_in: ['string', 'With `revoke`, queues that get the mark in any case, separated by commas.'],
+    keep_dead_letters: [
+      'boolean',
+      'With `revoke`, a job that has failed, or runs and then fails, keeps its dead letter.',
+    ],
   },
   'GET warren/messages/:vhost/:id/events': STATES,
   'PUT warren/messages/:vhost/:id/result': QUEUE,

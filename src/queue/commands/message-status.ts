@@ -85,9 +85,9 @@ export const storedEnds = checked(
 
 /**
  * `freed`: cancelled, and the next submission is no duplicate. `revoked` also stops submissions. `lifted`: the job was submitted or replayed
- * again. The order is on disk.
+ * again. `spared`: revoked, and the job is still dead-lettered if its running attempt fails. The order is on disk.
  */
-export const MARK_KINDS = ['cancelled', 'revoked', 'lifted', 'freed'] as const;
+export const MARK_KINDS = ['cancelled', 'revoked', 'lifted', 'freed', 'spared'] as const;
 
 const knownMark = record({
   digest,

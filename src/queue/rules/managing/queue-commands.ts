@@ -20,6 +20,7 @@ export const LOOK_AT_READY: ReadonlySet<Command['kind']> = new Set([
   'remove-messages',
   'message-status',
   'cancel-job',
+  'revoke-job',
   'count',
   'delete-queue',
   'cancel',

@@ -74,7 +74,9 @@ export function knownMarks(state: ShardState, id: QueueId, from: number): KnownM
   if (config?.track === undefined || tracking?.cancels === undefined) return { marks, next: undefined };
   for (const { at, page, slot } of tracking.cancels.from(from, limitsOf(config))) {
     if (marks.length === REMEMBERED_MAX) return { marks, next: at };
-    marks.push({ digest: idAt(page, slot), atMs: page.timeAt(slot), ...page.markAt(slot) });
+    const { how, number } = page.markAt(slot);
+    // No job runs after a restore, and a cluster that is being upgraded knows no mark `spared`.
+    marks.push({ digest: idAt(page, slot), atMs: page.timeAt(slot), how: how === 'spared' ? 'revoked' : how, number });
   }
   return { marks, next: undefined };
 }

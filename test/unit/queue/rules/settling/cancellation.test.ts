@@ -152,6 +152,23 @@ it('cancels the submission of a revoked job, also after a restore, but not its r
   expect(state()).toBe('waiting');
 });
 
+it.each([
+  { how: Settlement.discard, isCancelledToo: false, deadLetters: 1 },
+  { how: Settlement.failed, isCancelledToo: false, deadLetters: 0 },
+  { how: Settlement.discard, isCancelledToo: true, deadLetters: 0 },
+])('dead-letters a running job that is given up after `revoke-job`: %j', ({ how, isCancelledToo, deadLetters }) => {
+  const { driver, run, state, counts } = queueWith({
+    deadLetter: { exchange: '', routingKey: 'failed', atMostOnce: false },
+  });
+  run(send('pay'), consume(WORKER), out => writeCommand(out, { kind: 'revoke-job', ...JOB, number: 7 }));
+  if (isCancelledToo) run(cancel(8));
+  run(settle(how, WORKER, 1, 1));
+  expect([state(), counts().deadLetters]).toEqual(['cancelled', deadLetters]);
+  run(send('pay'));
+  expect(state()).toBe('cancelled');
+  expect(driver.machine.browser.knownMarks(QUEUE, 0).marks[0]).toMatchObject({ how: 'revoked' });
+});
+
 it('keeps a mark for the time of x-track, although all states are older', () => {
   const { driver, run } = queueWith();
   const after = (ms: number) => {
