@@ -3,6 +3,7 @@ import type { QueueNumbers } from '../../broker/operators/queue-statistics.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { tellsOfUnsentStep } from '../../message/restarted-tasks.ts';
 import type { Messages } from '../messages/messages.ts';
 
 /** Jobs that failed for good, and were not sent back, moved or deleted since. */
@@ -15,6 +16,8 @@ export interface FailedJobs {
   readonly count: number;
   /** An estimate of further ones, if a queue has too many messages to read: they are taken to be like its oldest. */
   readonly unread: number;
+  /** The number of Celery tasks in `count` that have succeeded, and whose next steps were not sent. */
+  readonly succeeded?: number;
   /** The most frequent reason. Undefined: their consumers gave none. */
   readonly reason: string | undefined;
 }
@@ -42,6 +45,9 @@ const KEEP_FACTOR = 100;
 
 const NONE = { heldBy: [], count: 0, unread: 0, reason: undefined, most: 0 };
 
+/** `most`: the number of messages with the most frequent reason. */
+type CountedJobs = FailedJobs & { readonly most: number };
+
 interface Counted {
   readonly page: FailurePage;
   /** The number of answers in `page`. */
@@ -65,7 +71,7 @@ export class FailedJobCounter {
   async count(queues: readonly FilledQueue[]): Promise<readonly FailedJobs[]> {
     const endMs = this.#clock.monotonicMs() + READING_MS;
     const counted = new Map<QueueId, Counted>();
-    const jobs = new Map<string, FailedJobs & { readonly most: number }>();
+    const jobs = new Map<string, CountedJobs>();
     const dueMs = ({ record }: FilledQueue): number => this.#counted.get(record.id)?.untilMs ?? 0;
     for (const queue of queues.toSorted((a, b) => dueMs(a) - dueMs(b))) {
       const { id, vhost, name } = queue.record;
@@ -83,7 +89,7 @@ export class FailedJobCounter {
       for (const { queue: failedIn, reason, messages } of one.page.groups) {
         if (NOT_FAILED.has(reason)) continue;
         const key = JSON.stringify([vhost, failedIn]);
-        const known = jobs.get(key) ?? { ...NONE, vhost, queue: failedIn };
+        const known: CountedJobs = jobs.get(key) ?? { ...NONE, vhost, queue: failedIn };
         const heldBy = [...new Set([...known.heldBy, name])];
         const most = messages > known.most && !NOT_GIVEN.has(reason) ? { reason, most: messages } : {};
         jobs.set(key, {
@@ -92,6 +98,7 @@ export class FailedJobCounter {
           count: known.count + messages,
           unread: known.unread + Math.ceil(messages * unreadEach),
           ...most,
+          ...(tellsOfUnsentStep(reason) && { succeeded: (known.succeeded ?? 0) + messages }),
         });
       }
     }

@@ -3,6 +3,7 @@ import { patternOf } from '../../broker/exchange-types/header-patterns.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { DEFAULT_EXCHANGE, LOG_EXCHANGE } from '../../broker/port/names.ts';
 import { type BindingRecord, destinationExchange, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { isCeleryDelayQueue } from '../../broker/topology/celery.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import type { Finding } from '../../http-api/topology.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
@@ -61,7 +62,8 @@ class Linter {
     for (const queue of topology.queues(this.#vhost)) {
       const config = settings.of(queue);
       yield this.#unconsumed(queue, config);
-      yield this.#deadLettersOf(queue, config);
+      const isUnused = isCeleryDelayQueue(queue.name) && !this.#rowOf(queue).counts?.published;
+      yield isUnused ? undefined : this.#deadLettersOf(queue, config);
     }
     for (const { name } of topology.exchanges(this.#vhost)) {
       const exchange = topology.exchange(this.#vhost, name);

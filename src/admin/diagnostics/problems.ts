@@ -265,16 +265,24 @@ function ofFailedJobs({ failedJobs = [] }: Facts): Problem[] {
       .map(({ queue, count: each, unread }) => `${queue} ${formatCount(each || unread)}`);
     const more = sorted.length > named.length ? [`${sorted.length - named.length} more queues`] : [];
     const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
+    const succeeded = sorted.reduce((sum, one) => sum + (one.succeeded ?? 0), 0);
     return {
       level: 'warning',
-      text: `${about}${count === 1 ? '1 job is' : `${formatCount(count)} jobs are`} dead-lettered${place} (${among}${[...named, ...more].join(', ')})`,
+      text: `${about}${count === 1 ? '1 job is' : `${formatCount(count)} jobs are`} dead-lettered${place} (${among}${[...named, ...more].join(', ')})${succeededText(succeeded)}`,
       ...failureIn({ vhost, queues: sorted[0]!.heldBy }, 'most frequent', sorted[0]!.reason),
-      next: 'find out why they failed, then send them back to their queues, or delete them',
+      next: `find out why they failed, then send them back to their queues${succeeded === 0 ? ', or delete them' : '; for a task that has succeeded, warren_celery 1.0 or later then only sends the next steps'}`,
       command: commandIn(vhost, 'messages failures'),
       about: { kind: 'queue', vhost, name: sorted[0]!.queue },
       kind: 'failed-jobs',
     };
   });
+}
+
+function succeededText(count: number): string {
+  if (count === 0) return '';
+  return count === 1
+    ? '; 1 Celery task among them has succeeded, and deleting it loses its next steps'
+    : `; ${formatCount(count)} Celery tasks among them have succeeded, and deleting them loses their next steps`;
 }
 
 function* ofMove({ move }: Facts): Generator<Problem> {

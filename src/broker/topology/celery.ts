@@ -10,3 +10,6 @@ export const dropsRetries = (config: Pick<QueueConfig, 'deduplication' | 'groupH
  * program listens.
  */
 export const isCeleryBroadcast = (exchange: string): boolean => exchange === 'celeryev' || exchange.endsWith('.pidbox');
+
+/** Whether this is a queue of Celery's native delayed delivery. Workers with quorum queues declare these even if nothing can use them. */
+export const isCeleryDelayQueue = (queue: string): boolean => /(^|[._-])celery_delayed_\d+$/.test(queue);

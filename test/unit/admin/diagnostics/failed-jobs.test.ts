@@ -53,6 +53,13 @@ it('counts jobs by the queue in which they failed, but not expired messages', as
   ]);
 });
 
+it('counts the Celery tasks that have succeeded, also if theirs is not the most frequent reason', async () => {
+  const unsent = 'raised NextStepNotSent: the task itself has succeeded, but';
+  const groups = [group('jobs', unsent, 2), group('jobs', `raised ChordError: ${unsent}`, 3)];
+  const [jobs] = await counterOf({ parked: { groups } }).counter.count([filled('parked', 5)]);
+  expect(jobs).toMatchObject({ count: 5, succeeded: 2 });
+});
+
 it('reads a queue again only when its messages have changed, and seldom if that takes long', async () => {
   const { counter, clock, read } = counterOf({ parked: { groups: [group('jobs', 'rejected', 1)] } }, 200);
   for (const ready of [1, 1, 2]) expect(await counter.count([filled('parked', ready)])).toHaveLength(1);
