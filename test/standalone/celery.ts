@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import { parseArgs } from 'node:util';
 import { makeWheel } from '../../scripts/packaging/python-wheel.ts';
 import { celeryTool, provideCelery } from '../harness/clients/celery-tools.ts';
 import { type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { RELEASES } from '../harness/nodes/builds.ts';
 import { disown, own } from '../harness/nodes/owned-processes.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 
@@ -14,16 +15,17 @@ import { DevCluster } from '../harness/nodes/warren-cluster.ts';
  * The package `integrations/celery`, installed outside the checkout: from its sources beside Debian's Celery, and from its wheel beside
  * that of conda-forge. Its tests run with both against three nodes. `ruff` checks all of it, and `mypy` its sources.
  *
- *   npm run long -- celery [--install] [--slow] [--tasks 200] [TEST...]
+ *   npm run long -- celery [--install] [--slow] [--tasks 200] [--python PATH] [TEST...]
  *
  * `--install` fetches missing programs from Debian, as root, and from conda-forge, with `micromamba`. `--tasks`: the size of the chord
- * during which a worker and a node are killed. `--slow` adds the tests that wait for time limits and expiry, and those with Redis.
- * `TEST`: only these tests, as `unittest` names them.
+ * during which a worker and a node are killed. `--slow` adds the tests that wait for time limits and expiry, and those with Redis and with earlier releases.
+ * `--python`: only this Python, with its own Celery and pip, and with `redis-server` in its folder. `TEST`: only these tests, as `unittest` names them.
  */
 const { values, positionals: chosen } = parseArgs({
   options: {
     install: { type: 'boolean', default: false },
     slow: { type: 'boolean', default: false },
+    python: { type: 'string' },
     tasks: { type: 'string', default: '200' },
   },
   allowPositionals: true,
@@ -63,6 +65,15 @@ function succeeds(name: string, [program, ...words]: readonly string[], run: Run
   });
 }
 
+/** Extracts the package of a release, and returns the folder from which Python imports it. */
+function packageOf(commit: string, folder: string): string {
+  const input = execFileSync('git', ['archive', `--prefix=${commit}/`, `${commit}:integrations/celery/src`], {
+    cwd: ROOT,
+  });
+  execFileSync('tar', ['-x'], { cwd: folder, input });
+  return join(folder, commit);
+}
+
 await runAcceptance('The package for Celery', async () => {
   provideCelery(values.install);
   const folder = mkdtempSync(join(tmpdir(), 'warren-celery-'));
@@ -74,6 +85,7 @@ await runAcceptance('The package for Celery', async () => {
     amqpTls: cluster.nodes.map(node => node.amqpTls),
     authority: join(cluster.directory, 'data/tls/ca.crt'),
   };
+  const releases = values.slow || chosen.length > 0 ? RELEASES.slice(-2).map(commit => packageOf(commit, folder)) : [];
   const install = (name: string, python: string, source: string): Promise<Criterion> => {
     const words = ['--no-build-isolation', '--no-deps', '--no-index', '--target', join(folder, name), source];
     return succeeds(`it is installed beside ${name}`, [python, '-m', 'pip', 'install', ...words], { cwd });
@@ -84,6 +96,7 @@ await runAcceptance('The package for Celery', async () => {
       environment: {
         PYTHONPATH: join(folder, name),
         WARREN_TEST_CLUSTER: JSON.stringify(ports),
+        WARREN_TEST_RELEASES: JSON.stringify(releases),
         WARREN_TEST_TASKS: values.tasks,
       },
       onLine: line => {
@@ -94,7 +107,7 @@ await runAcceptance('The package for Celery', async () => {
   const installAndTest = async (name: string, python: string, source: string): Promise<Criterion[]> => [
     await install(name, python, source),
     await test(name, python, chosen),
-    ...(values.slow ? [await test(name, python, ['returned'])] : []),
+    ...(values.slow ? [await test(name, python, ['returned']), await test(name, python, ['redriven', 'workers'])] : []),
   ];
   try {
     const checks = await Promise.all([
@@ -104,15 +117,14 @@ await runAcceptance('The package for Celery', async () => {
     const problem = makeWheel(folder);
     if (problem !== undefined) throw new Error(problem);
     const wheel = join(folder, readdirSync(folder).find(name => name.endsWith('.whl'))!);
+    const [newest, python] = values.python ? ['celery-of-python', values.python] : ['celery-5.6', celeryTool('python')];
     const tested = await Promise.all([
-      installAndTest('celery-of-debian', DEBIAN_PYTHON, cwd),
-      installAndTest('celery-5.6', celeryTool('python'), wheel),
+      values.python ? [] : installAndTest('celery-of-debian', DEBIAN_PYTHON, cwd),
+      installAndTest(newest, python, wheel),
       succeeds('mypy', [celeryTool('mypy')], { cwd }),
     ]);
     const outage =
-      chosen.length > 0
-        ? []
-        : [await test('celery-5.6', celeryTool('python'), [...(values.slow ? ['with_redis'] : []), 'outage'])];
+      chosen.length > 0 ? [] : [await test(newest, python, [...(values.slow ? ['with_redis'] : []), 'outage'])];
     return [...checks, ...tested.flat(), ...outage];
   } finally {
     await cluster.stop();

@@ -73,10 +73,15 @@ def until(what, check):
 
 
 @contextmanager
-def worker(settings, processes=2):
-    """Runs a worker of `shop.make_app(settings)`, and kills it at the end. Its log is printed after a failure."""
+def worker(settings, processes=2, pool="prefork", package=None):
+    """Runs a worker of `shop.make_app(settings)`, and kills it at the end. Its log is printed after a failure.
+
+    `package` is the folder with another release of `warren_celery`.
+    """
     environment = {**os.environ, "C_FORCE_ROOT": "1", "SHOP_SETTINGS": json.dumps(settings)}
-    options = ["-c", str(processes), "-n", f"{uuid.uuid4()}@test", "--without-mingle", "--without-gossip"]
+    if package:
+        environment["PYTHONPATH"] = package
+    options = ["-P", pool, "-c", str(processes), "-n", f"{uuid.uuid4()}@test", "--without-mingle", "--without-gossip"]
     command = [sys.executable, "-m", "celery", "-A", "shop:app", "worker", *options]
     with tempfile.TemporaryFile() as log:
         folder = Path(__file__).parent

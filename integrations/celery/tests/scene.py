@@ -9,14 +9,14 @@ from shop import lines, make_app
 
 
 class Scene(unittest.TestCase):
-    def open(self, track="1D", **settings):
+    def open(self, track="1D", failed=None, **settings):
         self.stack = ExitStack()
         self.addCleanup(self.stack.close)
         self.file = f"{self.stack.enter_context(tempfile.TemporaryDirectory())}/notes"
         self.vhost = Vhost()
-        failed = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "failed"}
-        self.vhost.declare("celery", {"x-track": track, **DEDUPLICATION, **failed})
-        self.vhost.declare("failed", {})
+        target = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "failed"}
+        self.vhost.declare("celery", {"x-track": track, **DEDUPLICATION, **target})
+        self.vhost.declare("failed", failed or {})
         self.settings = {"broker_url": self.vhost.urls, **settings}
         self.app = make_app(self.settings)
 

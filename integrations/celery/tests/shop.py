@@ -1,5 +1,7 @@
 """The application of the tests. Workers get its settings from the environment."""
 
+import asyncio
+import builtins
 import json
 import os
 import signal
@@ -30,9 +32,43 @@ class Careless(Task):
         raise OSError("the metrics are down")
 
 
+class Unspeakable(Exception):
+    """It has no text, and its pickle cannot be loaded."""
+
+    def __init__(self, *, code):
+        self.code = code
+
+    def __str__(self):
+        raise ValueError("no text")
+
+
+class Refusal(Exception):
+    def __init__(self, *, code):
+        super().__init__(f"refused with {code}")
+
+
+def error_named(name):
+    if name.endswith("Group"):
+        return getattr(builtins, name)("both", [MemoryError() if name == "ExceptionGroup" else SystemExit()])
+    if name.startswith("Unicode") and name[7:] not in ("Error", "Warning"):
+        text = b"\xff" if "Decode" in name else "é"
+        return getattr(builtins, name)(*(() if "Translate" in name else ["ascii"]), text, 0, 1, "odd")
+    own = {
+        "CancelledError": asyncio.CancelledError(),
+        "Unspeakable": Unspeakable(code=1),
+        "Reject": Reject(Refusal(code=1)),
+    }
+    return own[name] if name in own else getattr(builtins, name)("odd")
+
+
 def make_app(settings):
+    """`queues` and `send_seconds` are no settings of Celery."""
     app = Celery("shop", set_as_current=False)
-    queues = [Queue(settings.get("task_default_queue", "celery"), no_declare=True)]
+    queues = [
+        Queue(name, no_declare=True) for name in settings.get("queues", [settings.get("task_default_queue", "celery")])
+    ]
+    if "send_seconds" in settings:
+        warren_celery.attempts.SEND_SECONDS = settings["send_seconds"]
     app.conf.update({"task_queues": queues, "result_chord_retry_interval": 0.2, **settings})
     warren_celery.setup(app)
 
@@ -58,6 +94,57 @@ def make_app(settings):
     @task()
     def write(value, file):
         note(file, value)
+
+    @task()
+    def receipt(file, length):
+        """Returns and notes a value that does not compress. Without a length, JSON cannot hold the value."""
+        value = os.urandom(length).hex() if length else object()
+        note(file, value)
+        return value
+
+    @task()
+    def passes_on(file):
+        note(file, "begun")
+        raise warren_celery.NextStepNotSent("the task itself has succeeded, but")
+
+    @task()
+    def fails_late(file):
+        note(file, "begun")
+        while "go on" not in lines(file):
+            time.sleep(0.02)
+        raise ValueError("the card has expired")
+
+    @task()
+    def raises(name):
+        raise error_named(name)
+
+    def fail_again(_task, _error, _id, args, *_):
+        raise error_named(args[0])
+
+    @task(on_failure=fail_again)
+    def bad_handler(_name):
+        raise ValueError("the card has expired")
+
+    @task()
+    def package():
+        time.sleep(0.05)
+        return warren_celery.__file__
+
+    @task(autoretry_for=(OSError,))
+    async def coroutine():
+        pass
+
+    @task(bind=True)
+    def generator(self):
+        yield
+
+    @task(base=Careless)
+    async def async_generator():
+        yield
+
+    @task()
+    def rows():
+        return (row for row in range(3))
 
     @task(bind=True)
     def odd(self):

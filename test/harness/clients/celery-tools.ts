@@ -5,8 +5,8 @@ import { installPackages } from '../../clients/programs.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const TOOLS = join(ROOT, 'node_modules/.cache/celery');
-const OF_CONDA = ['python=3.12', 'celery=5.6', 'pip', 'ruff', 'mypy', 'redis-py', 'redis-server'];
-const OF_DEBIAN = ['celery', 'pip', 'setuptools', 'wheel'];
+const OF_CONDA = ['python=3.13', 'celery=5.6', 'pip', 'ruff', 'mypy', 'redis-py', 'redis-server'];
+const OF_DEBIAN = ['celery', 'pip', 'redis', 'setuptools', 'wheel'];
 
 /** A program from conda-forge. */
 export const celeryTool = (name: string): string => join(TOOLS, 'bin', name);

@@ -22,6 +22,7 @@ from kombu.exceptions import KombuError
 
 from .api import Api, WarrenError, path_of, reason_of
 from .ids import LIFE
+from .internals import Recorder
 
 CLEANUP = "celery.backend_cleanup"
 # Headers and properties that belong to one run, or to the process that publishes it.
@@ -153,8 +154,8 @@ class _Message(Exception):
     entities: list[Any]
 
 
-class _Recorder(Producer):
-    def _publish(
+class _Recorder(Recorder):
+    def record(
         self,
         body: str | bytes,
         priority: int | None,
@@ -168,7 +169,6 @@ class _Recorder(Producer):
         exchange: str,
         entities: list[Any],
         *_: Any,
-        **__: Any,
     ) -> NoReturn:
         properties = {name: given[name] for name in PROPERTIES if given.get(name) is not None}
         properties.update(content_type=content_type, content_encoding=content_encoding)

@@ -14,7 +14,8 @@ from typing import Any
 from celery import states
 from celery.utils.functional import maybe_list
 from celery.utils.time import maybe_iso8601, maybe_make_aware
-from celery.worker import state as worker
+
+from .internals import revoked_stamps
 
 # The state and the result of a task, as Celery's backends return them.
 Meta = dict[str, Any]
@@ -94,9 +95,9 @@ class Failures:
 
 
 def _has_revoked_stamp(request: Any) -> bool:
-    """Whether `revoke_by_stamped_headers` has named a stamp of the task to this worker. Celery 5.2 has no stamps."""
+    """Whether `revoke_by_stamped_headers` has named a stamp of the task to this worker."""
     stamps = getattr(request, "stamps", None) or {}
-    return any(one in worker.revoked_stamps.get(name, ()) for name in stamps for one in maybe_list(stamps[name]) or ())
+    return any(one in revoked_stamps().get(name, ()) for name in stamps for one in maybe_list(stamps[name]) or ())
 
 
 def _is_later(state: State, meta: Meta) -> bool:

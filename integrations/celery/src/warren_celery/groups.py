@@ -9,6 +9,8 @@ from typing import Any
 
 from celery import Celery, states
 
+from .internals import cached_meta, report_failed_members
+
 # The methods of a group that ask each member for its state.
 METHODS = ("ready", "waiting", "successful", "failed", "completed_count", "maybe_throw")
 # The number of results that are read at once. Most of the methods end at the first member that has not ended.
@@ -39,8 +41,9 @@ current_members: ContextVar[Members | None] = ContextVar("current_members", defa
 def read_together(app: Celery) -> None:
     """Changes the classes `GroupResult` and `ResultSet` of this application, which no other one shares."""
     for kind in app.GroupResult, app.ResultSet:
-        if "_failed_join_report" not in vars(kind):
-            kind._failed_join_report = _failed_members
+        if "has_warren" not in vars(kind):
+            kind.has_warren = True
+            report_failed_members(kind, _failed_members)
             for name in METHODS:
                 setattr(kind, name, _with_members(getattr(kind, name)))
 
@@ -57,7 +60,7 @@ def _with_members(method: Callable[..., Any]) -> Callable[..., Any]:
         if current_members.get() is not None:
             return method(group, *args, **kwargs)
         # Members remember their results once they have ended.
-        token = current_members.set(Members([str(task.id) for task in tasks_of(group) if task._cache is None]))
+        token = current_members.set(Members([str(task.id) for task in tasks_of(group) if cached_meta(task) is None]))
         try:
             return method(group, *args, **kwargs)
         finally:
@@ -68,4 +71,4 @@ def _with_members(method: Callable[..., Any]) -> Callable[..., Any]:
 
 def _failed_members(group: Any) -> Iterator[Any]:
     """The error of a chord names the first of these. Celery finds them only with `result_cache_max`."""
-    return (task for task in tasks_of(group) if task._cache and task._cache["status"] in states.PROPAGATE_STATES)
+    return (task for task in tasks_of(group) if (cached_meta(task) or {}).get("status") in states.PROPAGATE_STATES)

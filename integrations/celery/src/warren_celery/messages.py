@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import logging
+from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import quote
 
@@ -16,6 +17,8 @@ from .failures import State, living
 from .ids import replacement_id
 from .store import payload_of
 
+logger = logging.getLogger(__name__)
+
 # A revocation with a longer list of queues names none.
 NAMES_LENGTH_MAX = 4000
 # A search returns this many bytes of a body. The request for a larger one needs the tag `management`.
@@ -27,16 +30,35 @@ class Messages:
         self._app = app
         self._api = api
 
-    def states(self, task_id: str, cancel: bool = False, first: list[State] | None = None) -> list[State]:
+    def states(self, task_id: str, first: list[State] | None = None) -> list[State]:
         """The states of a task's latest message. `Task.replace` stores no result that names the next one.
 
         `first` has those of its first message, if the caller has read them.
         """
-        return self._latest(task_id, cancel, first)[1]
+        return self._latest(task_id, self._read, first)[1]
+
+    def revoke(self, task_id: str, keeps_dead_letters: bool) -> list[State]:
+        """Cancels a task, and returns its states. Warns if it may be in a queue that the user may not read."""
+        names = quote(",".join(_queue_names(self._app)), safe="")
+        query = "?revoke=true" + (f"&expected_in={names}" if len(names) <= NAMES_LENGTH_MAX else "")
+        query += "&keep_dead_letters=true" if keeps_dead_letters else ""
+        answers = []
+
+        def cancel(message_id: str) -> list[State]:
+            answers.append(self._answer("DELETE", self._path(message_id) + query))
+            return list(answers[-1]["states"])
+
+        found = self._latest(task_id, cancel)[1]
+        if answers[0].get("partial") and not any(one["state"] in ("cancelled", "running", "done") for one in found):
+            text = (
+                "Task %s is not cancelled if it is in a queue that user '%s' may not read. Only running workers know."
+            )
+            logger.warning(text, task_id, self._api.address.user)
+        return found
 
     def request_of(self, task_id: str) -> Context | None:
         """The request that a worker would make of a task's message. None if the task neither waits nor runs."""
-        message_id, states = self._latest(task_id)
+        message_id, states = self._latest(task_id, self._read)
         if not (places := living(states)):
             return None
         path = path_of("warren", "queues", self._api.address.vhost, places[0]["queue"])
@@ -54,26 +76,27 @@ class Messages:
 
     def may_be_untracked(self) -> bool:
         """Whether the application has a queue in which a task would have no state."""
-        path = path_of("warren", "messages", self._api.address.vhost, "any")
+        path = self._path("any")
         answers = (self._api.ask("GET", f"{path}?queue={path_of(name)}") for name in _queue_names(self._app))
         return any(status >= 300 for status, _ in answers)
 
-    def _latest(self, task_id: str, cancel: bool = False, first: list[State] | None = None) -> tuple[str, list[State]]:
+    def _latest(
+        self, task_id: str, ask: Callable[[str], list[State]], first: list[State] | None = None
+    ) -> tuple[str, list[State]]:
         message_id = task_id
-        found = self._ask(message_id, cancel) if first is None else first
+        found = ask(message_id) if first is None else first
         while any(one["state"] == "done" for one in found):
             later_id = replacement_id(task_id, message_id)
-            if not (later := self._ask(later_id, cancel)):
+            if not (later := ask(later_id)):
                 break
             message_id, found = later_id, later
         return message_id, found
 
-    def _ask(self, message_id: str, cancel: bool) -> list[State]:
-        path = path_of("warren", "messages", self._api.address.vhost, message_id)
-        if cancel:
-            names = quote(",".join(_queue_names(self._app)), safe="")
-            path += "?revoke=true" + (f"&expected_in={names}" if len(names) <= NAMES_LENGTH_MAX else "")
-        return list(self._answer("DELETE" if cancel else "GET", path)["states"])
+    def _path(self, message_id: str) -> str:
+        return path_of("warren", "messages", self._api.address.vhost, message_id)
+
+    def _read(self, message_id: str) -> list[State]:
+        return list(self._answer("GET", self._path(message_id))["states"])
 
     def _answer(self, method: str, path: str, body: object = None) -> Any:
         status, answer = self._api.ask(method, path, body)

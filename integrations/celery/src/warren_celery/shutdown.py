@@ -1,29 +1,77 @@
-"""At a warm shutdown, Celery's prefork pool forgets each task whose process has not yet reported its start.
+"""A warm shutdown acknowledges each task when it ends.
 
-That process still runs the task. Nobody would acknowledge it, so it would run again. The pool therefore keeps it.
+Celery leaves its loop, waits for the longest task, and only then sends the acknowledgements. A kill at the end of the
+grace period would repeat all of these tasks. So a thread does the work of the loop while the pool stops.
 """
 
 from __future__ import annotations
 
+import logging
+import threading
+import time
 from typing import Any
 
 from celery import Celery, signals
 
+from . import internals
+from .reasons import named
 
-def _keep_sent_tasks(pool: Any) -> None:
-    flush, jobs = pool.flush, pool._pool._cache
+logger = logging.getLogger(__name__)
 
-    def flush_unsent() -> None:
-        sent = {key: job for key, job in jobs.items() if job._write_to and not job._accepted}
-        flush()
-        jobs.update((key, job) for key, job in sent.items() if job._write_to._is_alive())
-
-    pool.flush = flush_unsent
+PAUSE_SECONDS = 0.05
 
 
-def finish_sent_tasks(app: Celery) -> None:
+def _settle_until(is_over: threading.Event, consumer: Any, connection: Any) -> None:
+    """Also sends heartbeats, without which the broker would close the connection and deliver the tasks again."""
+    beat_at = 0.0
+    while not is_over.wait(PAUSE_SECONDS):
+        try:
+            for call in internals.pending_calls(consumer):
+                call()
+            if connection.heartbeat and time.monotonic() >= beat_at:
+                beat_at = time.monotonic() + connection.heartbeat / 2
+                connection.send_heartbeat()
+        except Exception as error:
+            logger.warning("The worker cannot reach the broker during its shutdown. %s", named(error))
+
+
+def _lock_writes(connection: Any) -> None:
+    """From Celery 5.6 on, another thread sends heartbeats, too."""
+    write, lock = connection.frame_writer, threading.RLock()
+
+    def write_alone(*args: Any, **kwargs: Any) -> Any:
+        with lock:
+            return write(*args, **kwargs)
+
+    connection.frame_writer = write_alone
+
+
+def _settle_while_stopping(consumer: Any) -> None:
+    stop = consumer.pool.stop
+
+    def stop_and_settle() -> Any:
+        if (connection := internals.open_connection(consumer.connection)) is None:
+            return stop()
+        _lock_writes(connection)
+        is_over = threading.Event()
+        thread = threading.Thread(target=_settle_until, args=(is_over, consumer, connection), daemon=True)
+        thread.start()
+        try:
+            return stop()
+        finally:
+            is_over.set()
+            thread.join()
+
+    consumer.pool.stop = stop_and_settle
+
+
+def acknowledge_during_shutdown(app: Celery) -> None:
     def on_ready(sender: Any, **_: Any) -> None:
-        if sender.app is app and hasattr(getattr(sender.pool, "_pool", None), "flush"):
-            _keep_sent_tasks(sender.pool)
+        if sender.app is not app:
+            return
+        _settle_while_stopping(sender)
+        if internals.is_async_prefork(sender.pool):
+            internals.keep_sent_tasks(sender.pool)
+            internals.read_results_promptly(sender.pool)
 
     signals.worker_ready.connect(on_ready, weak=False)

@@ -1,0 +1,44 @@
+"""A guard stands between Celery and any result backend, for the time of one task or one callback of the worker.
+
+Its methods take the place of those of the backend with the same names, and get these as their first argument.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import partial
+from typing import Any
+
+_GUARDED = (
+    "store_result",
+    "mark_as_retry",
+    "mark_as_done",
+    "mark_as_failure",
+    "on_chord_part_return",
+    "set_chord_size",
+    "save_group",
+    "ensure_chords_allowed",
+)
+
+current_guard: ContextVar[object] = ContextVar("guard", default=None)
+
+
+def _call(name: str, method: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+    own = getattr(current_guard.get(), name, None)
+    return own(method, *args, **kwargs) if own else method(*args, **kwargs)
+
+
+@contextmanager
+def guarded(backend: Any, guard: object) -> Iterator[None]:
+    """Changes the backend and not its class, which other applications share."""
+    if "has_warren" not in vars(backend):
+        backend.has_warren = True
+        for name in _GUARDED:
+            setattr(backend, name, partial(_call, name, getattr(backend, name)))
+    token = current_guard.set(guard)
+    try:
+        yield
+    finally:
+        current_guard.reset(token)

@@ -1,0 +1,228 @@
+"""All uses of the private parts of Celery, Kombu, billiard and py-amqp, and all changes to their modules and classes.
+
+A new release of Celery can change any of these. `tests/test_internals.py` names each part, and fails if one is gone.
+"""
+
+from __future__ import annotations
+
+import logging
+import sys
+from collections.abc import Callable, Iterator
+from functools import cache, partial, wraps
+from typing import Any
+
+import amqp
+import celery
+from billiard import common
+from billiard.einfo import ExceptionInfo
+from celery import states
+from celery.app import base, trace
+from celery.backends import base as backends
+from celery.worker import request, state
+from kombu import Producer
+
+logger = logging.getLogger(__name__)
+
+# The newest release of Celery with which the tests have run.
+TESTED = (5, 6)
+# A pool that stops looks for the results of all its processes within this time.
+ROUND_SECONDS = 0.1
+
+Call = Callable[..., Any]
+
+
+@cache
+def warn_if_untested() -> None:
+    """Uses the log, because an application may turn the warnings of Python into errors."""
+    if tuple(celery.VERSION[:2]) > TESTED:
+        text = "warren_celery is tested with Celery up to %d.%d, not with %s: check for a newer warren_celery."
+        logger.warning(text, *TESTED, celery.__version__)
+
+
+def _wrap(owner: Any, name: str, wrapper: Call) -> None:
+    """The wrapper gets the original before its arguments. Nothing happens in a release without this part."""
+    if original := getattr(owner, name, None):
+        setattr(owner, name, wraps(original)(lambda *args, **kwargs: wrapper(original, *args, **kwargs)))
+
+
+# The tracer, which calls the function of a task
+
+
+def wrap_tracer_builder(wrapper: Call) -> None:
+    _wrap(trace, "build_tracer", wrapper)
+    # This module copies the function when it is imported.
+    _wrap(sys.modules.get("celery.worker.consumer.consumer"), "build_tracer", wrapper)
+
+
+def has_own_call(task: Any) -> bool:
+    return bool(trace.task_has_custom(task, "__call__"))
+
+
+def traced_failure(error: Exception) -> Any:
+    """The outcome of a tracer whose task has raised this error."""
+    try:
+        raise error
+    except Exception:
+        return trace.trace_ok_t(ExceptionInfo(), trace.TraceInfo(states.FAILURE, error), None, None)
+
+
+def is_terminating() -> bool:
+    """Whether a signal has told this process of the prefork pool to exit."""
+    return bool(common._should_have_exited[0])
+
+
+# Backends and results
+
+
+class Backend(backends.BaseBackend):
+    """Gives public names to the methods that a backend implements or calls."""
+
+    def _store_result(self, *args: Any, **kwargs: Any) -> Any:
+        return self.write_state(*args, **kwargs)
+
+    def _get_task_meta_for(self, task_id: str) -> Any:
+        return self.read_state(task_id)
+
+    def _forget(self, task_id: str) -> Any:
+        return self.remove_state(task_id)
+
+    def _save_group(self, group_id: str, result: Any) -> Any:
+        return self.write_group(group_id, result)
+
+    def _restore_group(self, group_id: str) -> Any:
+        return self.read_group(group_id)
+
+    def _delete_group(self, group_id: str) -> Any:
+        return self.remove_group(group_id)
+
+    def meta_of(self, result: Any, state: str, traceback: str | None, request: Any) -> dict[str, Any]:
+        return dict(self._get_result_meta(result, state, traceback, request))
+
+    def warn_if_eager(self) -> None:
+        self._ensure_not_eager()
+
+
+def counts_parts_once(backend: Any) -> bool:
+    """Only the sorted set of Redis counts a task once for its chord if the call is repeated."""
+    return bool(getattr(backend, "_chord_zset", False))
+
+
+def wrap_group_chord_error(wrapper: Call) -> None:
+    _wrap(backends.Backend, "_handle_group_chord_error", wrapper)
+
+
+def wrap_key_value_store(wrapper: Call) -> None:
+    _wrap(backends.BaseKeyValueStoreBackend, "_store_result", wrapper)
+
+
+def cached_meta(result: Any) -> Any:
+    """None until an `AsyncResult` has seen the end of its task."""
+    return result._cache
+
+
+def cache_meta(result: Any, meta: dict[str, Any]) -> None:
+    result._maybe_set_cache(meta)
+
+
+def report_failed_members(kind: Any, report: Call) -> None:
+    kind._failed_join_report = report
+
+
+# Publishing
+
+
+def wrap_quorum_detection(wrapper: Call) -> None:
+    """From Celery 5.5 on, `send_task` chooses native delayed delivery by this function. No setting turns it off."""
+    _wrap(base, "detect_quorum_queues", wrapper)
+
+
+class Recorder(Producer):
+    """Passes each message to `record` instead of the broker."""
+
+    def _publish(self, *args: Any, **_: Any) -> Any:
+        return self.record(*args)
+
+
+@cache
+def confirm_after_refusals() -> None:
+    """py-amqp reopens a channel that the broker has closed, but without confirms, and would wait for the next one."""
+
+    def revive(original: Call, channel: Any) -> None:
+        channel._confirm_selected = False
+        original(channel)
+
+    _wrap(amqp.Channel, "_do_revive", revive)
+
+
+def publish_unconfirmed(channel: Any, routing_key: str, message: amqp.Message) -> None:
+    """Only writes. `basic_publish` also reads, and so handles further deliveries in the middle of this one."""
+    channel.send_method(amqp.spec.Basic.Publish, "Bssbb", (0, "", routing_key, False, False), message)
+
+
+def wrap_reading(wrapper: Call) -> None:
+    _wrap(amqp.Connection, "drain_events", wrapper)
+
+
+def open_connection(connection: Any) -> Any:
+    """The connection of py-amqp in one of Kombu, without connecting. None if there is none."""
+    inner = connection and connection._connection
+    return inner if isinstance(inner, amqp.Connection) and inner.connected else None
+
+
+# The worker
+
+
+class Request(request.Request):
+    """Gives public names to the parts of a request."""
+
+    @property
+    def warren_context(self) -> Any:
+        return self._context
+
+    def _announce_revoked(self, *args: Any, **kwargs: Any) -> None:
+        self.warren_announce_revoked(partial(super()._announce_revoked, *args, **kwargs))
+        self._already_revoked = True
+
+
+def revoked_ids() -> Any:
+    return state.revoked
+
+
+def revoked_stamps() -> Any:
+    """Celery 5.2 has no stamps."""
+    return getattr(state, "revoked_stamps", {})
+
+
+def pending_calls(consumer: Any) -> Iterator[Call]:
+    """Takes the calls that wait for the worker's loop, such as acknowledgements."""
+    pending = consumer.hub._ready if consumer.hub else consumer._pending_operations
+    while pending:
+        yield pending.pop()
+
+
+def is_async_prefork(pool: Any) -> bool:
+    return hasattr(getattr(pool, "_pool", None), "flush")
+
+
+def keep_sent_tasks(pool: Any) -> None:
+    """The prefork pool forgets each task whose process has not yet reported its start, although it will run."""
+    jobs = pool._pool._cache
+
+    def flush_unsent(flush: Call) -> None:
+        sent = {key: job for key, job in jobs.items() if job._write_to and not job._accepted}
+        flush()
+        jobs.update((key, job) for key, job in sent.items() if job._write_to._is_alive())
+
+    _wrap(pool, "flush", flush_unsent)
+
+
+def read_results_promptly(pool: Any) -> None:
+    """While the prefork pool stops, it sleeps half a second for each process that has no result."""
+
+    def read(original: Call, fd: int, remove: Call, processes: dict[int, Any], *more: Any) -> Any:
+        reader = processes[fd].outq._reader if fd in processes else None
+        if reader is None or reader.closed or reader.poll(ROUND_SECONDS / len(processes)):
+            return original(fd, remove, processes, *more)
+        return None
+
+    _wrap(pool._pool._result_handler, "_flush_outqueue", read)
