@@ -7,6 +7,7 @@ import { differencesOf } from '../harness/differential/lockstep.ts';
 import { memoryDirectory } from '../harness/differential/rabbitmq.ts';
 import { randomProgram } from '../harness/differential/random-programs.ts';
 import { ACCEPTED_DIFFERENCES } from '../harness/last-release/accepted-differences.ts';
+import { celeryCalls } from '../harness/last-release/celery-calls.ts';
 import { clientCalls } from '../harness/last-release/client-calls.ts';
 import { commandCalls } from '../harness/last-release/command-calls.ts';
 import { Comparison } from '../harness/last-release/comparison.ts';
@@ -19,11 +20,12 @@ import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 
 /**
  * Runs the same generated calls with the last release and with this build. It fails if a call that succeeded now fails, or leaves fewer
- * messages, unless `accepted-differences.ts` has the reason. The client and the command line of the release also call the new node.
+ * messages, unless `accepted-differences.ts` has the reason. The client, the command line and `warren_celery` of the release also call the new
+ * node. `PYTHON` names another Python with Celery than Debian's.
  *
  *   npm run long -- last-release [--seed N] [--share 1] [--only PATTERN] [--earlier COMMIT] [--later COMMIT]
  *
- * `--share` runs a random part of the calls of the client, of HTTP and of AMQP. `--only` runs the calls whose text matches.
+ * `--share` runs a random part of the calls of the client, of HTTP, of Celery and of AMQP. `--only` runs the calls whose text matches.
  */
 const { values } = parseArgs({
   options: {
@@ -37,6 +39,8 @@ const { values } = parseArgs({
 const [seed, share, only] = [Number(values.seed), Number(values.share), new RegExp(values.only)];
 const AMQP_PROGRAMS = 100;
 const PARALLEL = 8;
+/** Each of these calls starts Python. */
+const CELERY_PARALLEL = 2;
 /** If a smaller share of a kind of calls succeeds with the release, their generator is broken, and the run proves nothing. */
 const SUCCEEDING_MIN = 0.1;
 
@@ -46,7 +50,8 @@ const accepted = new Set<string>();
 let [compared, breaks] = [0, 0];
 
 async function start(name: string, commit: string | undefined): Promise<Side> {
-  const program = commit === undefined ? PROGRAM : buildCommit(join(memoryDirectory(), 'build'), commit);
+  const program =
+    commit === undefined ? PROGRAM : buildCommit(join(memoryDirectory(), 'build'), commit, 'integrations/celery/src');
   const options = { nodes: 1, directory: memoryDirectory(), configuration: withStreamPort, program: () => program };
   const cluster = await ServerCluster.start(options);
   clusters.push(cluster);
@@ -58,6 +63,7 @@ async function check<One extends { readonly text: string }>(
   all: Iterable<One>,
   compare: (one: One) => Promise<readonly string[] | undefined>,
   part = share,
+  parallel = PARALLEL,
 ): Promise<Criterion> {
   const chosen = [...all].filter(({ text }) => random.next() < part && only.test(text));
   progress(`${kind}: ${chosen.length} calls`);
@@ -73,7 +79,7 @@ async function check<One extends { readonly text: string }>(
       }
     }
   };
-  await Promise.all(Array.from({ length: PARALLEL }, work));
+  await Promise.all(Array.from({ length: parallel }, work));
   const name = `${kind}: of ${chosen.length} calls, those that succeed with ${values.earlier}`;
   return atLeast(name, compared - before, values.only === '' ? Math.floor(chosen.length * SUCCEEDING_MIN) : 0);
 }
@@ -101,6 +107,7 @@ async function run(): Promise<Criterion[]> {
     await check('client and job API', clientCalls(seed), call => both.differencesOf(call)),
     await check('HTTP', httpCalls(api), call => one.differencesOf(call)),
     await check('command line', commandCalls(seed), call => both.differencesOf(call), 1),
+    await check('Celery', celeryCalls(), call => both.differencesOf(call), share, CELERY_PARALLEL),
     await checkAmqp(earlier, later),
     ...[...accepted].map(reason => note(`accepted: ${reason}`, '')),
     atLeast('calls that were compared', compared, 1),

@@ -6,6 +6,7 @@ import { none, note, progress, runAcceptance } from '../harness/load/acceptance.
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { Bank } from '../harness/orders/bank.ts';
 import { Course, PROMISES, type World } from '../harness/orders/course.ts';
+import { shutDownBesideLongTask } from '../harness/orders/long-shutdown.ts';
 import { Operator } from '../harness/orders/operator.ts';
 import { drawOrder, pick, SETUPS } from '../harness/orders/order.ts';
 import { Shop } from '../harness/orders/shop.ts';
@@ -15,9 +16,10 @@ import { delay } from '../harness/waiting.ts';
  * Draws orders and what happens to them, and runs them with real workers on three nodes. The jobs tell a bank what they really do. That
  * record is compared with their states, their workflows and Celery's results. Each second run needs a cause.
  *
- *   npm run long -- orders [--install] [--seed 1] [--orders 2000] [--setup celery,redis] [--calm]
+ *   npm run long -- orders [--install] [--seed 1] [--orders 2000] [--setup celery,redis] [--event PATTERN] [--calm] [--python PATH]
  *
- * The seed determines the orders, but not their timing. `--calm`: without deploys and kills. `BROKER_PROGRAM` names `bin/warren.js` of
+ * The seed determines the orders, but not their timing. `--calm`: without deploys and kills. `--python`: one with another Celery.
+ * `BROKER_PROGRAM` names `bin/warren.js` of
  * another checkout, whose clients are used, too.
  */
 const { values } = parseArgs({
@@ -26,6 +28,8 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     orders: { type: 'string', default: '2000' },
     setup: { type: 'string' },
+    event: { type: 'string', default: '.' },
+    python: { type: 'string', default: celeryTool('python') },
     calm: { type: 'boolean', default: false },
   },
 });
@@ -96,12 +100,15 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
     for (const setup of setups) {
       const random = new SeededRandom(Number(values.seed)).fork(setup);
       const operator = new Operator(cluster, setup);
-      const shop = new Shop({ cluster, operator, setup, bank: port, runs: bank.runs, python: celeryTool('python') });
+      const onExit = (worker: string): void => report('worker', worker);
+      const shop = new Shop({ cluster, operator, setup, bank: port, runs: bank.runs, python: values.python, onExit });
       const world = { bank, shop, operator, report, setup };
       await shop.open();
       for (let first = 0; first < count; first += ROUND) {
         const names = Array.from({ length: Math.min(ROUND, count - first) }, (_, i) => `${setup}-${first + i}`);
-        const courses = names.map(name => new Course(drawOrder(random.fork(name), name, setup), world));
+        const courses = names.map(
+          name => new Course(drawOrder(random.fork(name), name, setup, new RegExp(values.event)), world),
+        );
         const rescued = courses.filter(({ order }) => order.next === 'restore');
         const others = courses.filter(course => !rescued.includes(course));
         await Promise.all([
@@ -110,6 +117,7 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
           values.calm || disturb(random, cluster, world, courses),
         ]);
         await playAll(courses, 'judge');
+        if (!values.calm && setup !== 'jobs') await shutDownBesideLongTask(world, `${names[0]}-shutdown`);
         const twice = bank.runs.judge().unexplained.length;
         progress(
           `${setup}: ${first + names.length} orders; ${bank.runs.jobs} jobs have run; ${twice} ${PROMISES.twice}`,

@@ -8,6 +8,9 @@ it.each([
   ['gave up, returned', 1],
   ['gave up, replay, returned', 0],
   ['returned, returned, replay', 1],
+  ['returned, replay, returned', 0],
+  ['gave up, redrive, returned', 0],
+  ['returned, redrive, returned', 1],
   ['returned, kill own, returned', 0],
   ['returned, kill other, returned', 1],
   ['returned, pause, kill own, returned', 1],
@@ -17,6 +20,7 @@ it.each([
   for (const event of events.split(', ')) {
     if (event === 'pause') nowMs += 60_000;
     else if (event === 'replay') runs.excuse('job', 'replayed');
+    else if (event === 'redrive') runs.excuse('job', 'redriven');
     else if (event.startsWith('kill'))
       await runs.interrupt(
         'worker killed',

@@ -66,5 +66,5 @@ export async function openScene({ program, node }: Side, hasJobs: boolean) {
     }
     return Object.fromEntries(counts);
   };
-  return { program, vhost, http, address, client, warren, queue, exchange, jobs, consumer, message, end };
+  return { program, node, vhost, http, address, client, warren, queue, exchange, jobs, consumer, message, end };
 }

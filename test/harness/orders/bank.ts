@@ -8,7 +8,9 @@ import { SecondRuns } from './second-runs.ts';
 export const VALUES = ['nothing', 'small', '5 kB', '100 kB', 'cyclic', 'BigInt', 'bytes', 'Map', 'Response'] as const;
 
 export type Answer =
-  | { readonly kind: 'succeed' | 'fail' }
+  | { readonly kind: 'succeed' }
+  /** `error`: the name of a built-in exception of Python, or a number that selects one. */
+  | { readonly kind: 'fail'; readonly error?: string | number | undefined }
   | { readonly kind: 'retry'; readonly seconds: number; readonly queue?: string | undefined };
 
 /** The record of the attempts at one job, and the answers to the next ones. */
@@ -21,7 +23,7 @@ export class Account {
   /** Comes with each answer. */
   value: (typeof VALUES)[number] = 'nothing';
   /** Runs during each attempt, which waits for it. */
-  during: (() => Promise<void>) | undefined;
+  during: ((worker: string) => Promise<void>) | undefined;
 }
 
 /**
@@ -47,7 +49,7 @@ export class Bank {
       account.begun++;
       lines.once('line', () => account.ended++);
       const answer = account.answers.length > 1 ? account.answers.shift() : account.answers[0];
-      await account.during?.();
+      await account.during?.(worker);
       if (answer!.kind !== 'succeed') end(answer!.kind === 'retry' ? 'threw' : 'gave up');
       socket.write(`${JSON.stringify({ ...answer, value: account.value })}\n`);
     });

@@ -1,7 +1,7 @@
 import { delay, nowMs } from '../waiting.ts';
 import type { Account, Bank } from './bank.ts';
 import { isLiving, type Operator, type State } from './operator.ts';
-import { isStorable, LONG, type Order, type Setup, stepsBefore } from './order.ts';
+import { isSerializable, isStorable, LONG, type Order, type Setup, stepsBefore } from './order.ts';
 import type { Cause } from './second-runs.ts';
 import type { Shop } from './shop.ts';
 
@@ -13,11 +13,14 @@ export const PROMISES = {
   end: 'neither done, cancelled, nor a dead letter',
   twice: 'second runs without a cause',
   returned: 'failed, although the job has returned',
+  worker: 'workers that have ended by themselves',
 } as const;
 
 /** An order is stuck when none of its steps has waited or run for this time. A broken chord is polled at least once a minute. */
 const IDLE_MS = 90_000;
 const WAIT_MAX_MS = 600_000;
+/** A next step can also be late because of a failover, or a full queue. */
+const REDRIVES_MAX = 10;
 
 export interface World {
   readonly bank: Bank;
@@ -39,6 +42,10 @@ export class Course {
   /** While a cancellation holds: the number of attempts that were delivered before it. */
   #deliveredMax: number | undefined;
   #isOver = false;
+  /** Whether the victim's worker may be trying to send a refused step. */
+  #isSending = false;
+  /** Whether the victim stays a dead letter, because its value is lost. */
+  #isStranded = false;
 
   constructor(order: Order, world: World) {
     this.order = order;
@@ -57,6 +64,7 @@ export class Course {
   excuseCopies(cause: Cause): void {
     const { steps, retries, victim } = this.order;
     const { setup, bank } = this.#world;
+    if (this.#isSending) for (const { id } of steps) bank.runs.excuse(id, cause);
     for (const [i, step] of setup === 'jobs' ? [] : steps.entries()) {
       const publishes = [step, ...(step === victim ? retries : [])];
       if (!publishes.some(one => 'queue' in one && one.queue === 'plain')) continue;
@@ -70,13 +78,13 @@ export class Course {
   }
 
   async begin(): Promise<void> {
-    const { event, retries, shape, steps } = this.order;
+    const { event, error, retries, shape, steps } = this.order;
     const { shop } = this.#world;
     const account = this.#account;
     // An odd number means that a disturbance is in progress.
     this.#disturbances = shop.disturbances - (shop.disturbances % 2);
     account.value = this.order.value;
-    account.answers = [...retries, { kind: /fails|dead letter/.test(event) ? 'fail' : 'succeed' }];
+    account.answers = [...retries, /fails|dead letter/.test(event) ? { kind: 'fail', error } : { kind: 'succeed' }];
     if (event === 'is deleted') account.answers = [{ kind: 'retry', seconds: LONG }];
     if (event === 'is revoked before it arrives') await this.#cancel();
     if (event === 'is cancelled while it runs') {
@@ -104,16 +112,47 @@ export class Course {
       const { queue } = await this.#deadLetter();
       await this.#cancel();
       await operator.bulk('redrive', `${queue}.failed`, this.#id);
-    } else if (event === 'fails' || event === 'expires') await this.#deadLetter();
+    } else if (event === 'has its next step refused') await this.#meetRefusal();
+    else if (event === 'fails' || event === 'expires') await this.#deadLetter();
     if (/cancelled|revoked/.test(event))
       await this.#until('its end', async () => this.#deliveredMax !== undefined && (await this.#end()));
   }
 
   async goOn(): Promise<void> {
     const { event, next, steps } = this.order;
-    if (next !== 'nothing' && next !== 'restore') await this.#sendBack();
+    if (this.#isStranded) return;
+    if (next !== 'nothing' && next !== 'restore' && event !== 'has its next step refused') await this.#sendBack();
     if (next === 'nothing' && event !== 'nothing' && this.#account.ended === 0) return;
     await this.#until('all steps', async () => steps.every(({ id }) => this.#hasRun(id)));
+  }
+
+  /** The operator creates the missing exchange at any moment, and sends the victim back whenever it is a dead letter. */
+  async #meetRefusal(): Promise<void> {
+    const { repairMs, steps, value } = this.order;
+    const { operator, bank } = this.#world;
+    const { exchange } = steps.find(step => step.exchange !== undefined)!;
+    const repair = () =>
+      operator.ask('PUT', `exchanges/%/${exchange}`, { type: 'direct', arguments: { 'alternate-exchange': 'steps' } });
+    await this.#until('its return', async () => this.#account.ended > 0);
+    this.#isSending = true;
+    if (repairMs !== undefined) await delay(repairMs).then(repair);
+    for (let redrives = 0; ; redrives++) {
+      const { state, queue, reason = '' } = await this.#until('its end', () => this.#accountedFor(this.#id));
+      this.#isSending = false;
+      if (state === 'done') return;
+      this.#isStranded = !isSerializable(value) && redrives > 0;
+      if (this.#isStranded && /its value is missing/.test(reason)) return;
+      if (this.#isStranded || redrives > REDRIVES_MAX) throw new Error(`fails after ${redrives} redrives: ${reason}`);
+      if (redrives > 0) await repair();
+      for (const { id } of steps) bank.runs.excuse(id, 'redriven');
+      await this.#redrive(queue);
+    }
+  }
+
+  #redrive(failedIn: string): Promise<unknown> {
+    const { next, victim } = this.order;
+    const options = next === 'move' ? { to: victim.queue, wait: false } : { without_expiration: true };
+    return this.#world.operator.bulk(next, `${failedIn}.failed`, this.#id, options);
   }
 
   async #sendBack(): Promise<void> {
@@ -127,14 +166,15 @@ export class Course {
     this.#deliveredMax = undefined;
     this.#account.answers = [...retries, { kind: 'succeed' }];
     this.#account.during = () => this.#checkRunning().catch(error => this.#broken('failed', String(error)));
-    for (const step of steps.slice(steps.indexOf(victim))) this.#world.bank.runs.excuse(step.id, 'replayed');
+    const isRedrive = next === 'redrive' || next === 'move';
+    for (const step of steps.slice(steps.indexOf(victim)))
+      this.#world.bank.runs.excuse(step.id, isRedrive ? 'redriven' : 'replayed');
     if (next === 'submit')
       await shop.submit(
         shape,
         steps.map(step => ({ ...step, countdown: undefined })),
       );
-    else if (next === 'redrive') await operator.bulk(next, `${queue}.failed`, id, { without_expiration: true });
-    else if (next === 'move') await operator.bulk(next, `${queue}.failed`, id, { to: victim.queue, wait: false });
+    else if (isRedrive) await this.#redrive(queue);
     else await operator.bulk('replay', victim.queue, id, { offsets: [await this.#firstOffset()] });
     await this.#checkRunning();
   }
@@ -153,7 +193,9 @@ export class Course {
     const { operator, shop, setup } = this.#world;
     const { steps } = this.order;
     for (const [i, { id }] of steps.entries()) {
-      const isConfirmed = !this.#isOver && stepsBefore(this.order, i).every(before => this.#hasRun(before.id));
+      const isUnsent = this.#isStranded && i > steps.indexOf(this.order.victim);
+      const isConfirmed =
+        !this.#isOver && !isUnsent && stepsBefore(this.order, i).every(before => this.#hasRun(before.id));
       const found = isConfirmed
         ? await this.#until(`the end of ${id}`, () => this.#accountedFor(id))
         : await this.#state(id);
@@ -163,7 +205,7 @@ export class Course {
           : undefined;
       const said = `${id} is ${found?.state}, and ${result}`;
       if ((found?.state === 'done' || result === 'SUCCESS') && !this.#hasRun(id)) this.#broken('done', said);
-      if (found?.state === 'failed' && this.#world.bank.runs.hasSucceeded(id))
+      if (found?.state === 'failed' && !this.#isStranded && this.#world.bank.runs.hasSucceeded(id))
         this.#broken('returned', `${said}: ${found.reason}`);
       const ofDone = this.#isStorable(id) ? 'SUCCESS' : 'FAILURE';
       const results = found?.state === 'done' ? [ofDone] : ['SUCCESS', 'FAILURE', 'REVOKED'];

@@ -14,6 +14,11 @@ export type Setup = (typeof SETUPS)[number];
 export const isStorable = (value: Order['value'], setup: Setup): boolean =>
   value === '100 kB' ? setup === 'redis' : !['cyclic', 'Map', 'Response'].includes(value);
 
+/** Whether JSON can hold a value, so that a next step can get it, and a dead letter keep it. */
+export const isSerializable = (value: Order['value']): boolean => isStorable(value, 'redis');
+
+const PATIENCE_SECONDS = 2;
+
 /** A delay that outlasts the test, in seconds. */
 export const LONG = 86_400;
 
@@ -23,6 +28,12 @@ export interface Step {
   /** In seconds. */
   readonly countdown?: number | undefined;
   readonly expires?: number | undefined;
+  /** The time for which its worker tries to send the next steps. */
+  readonly patience?: number;
+  /** An exchange that does not exist until the operator repairs that. */
+  readonly exchange?: string;
+  /** The value that it must get from the step before. */
+  readonly expects?: Account['value'];
 }
 
 /** The events that one step of an order can meet, each with the possible reactions. */
@@ -30,6 +41,7 @@ const EVENTS = {
   nothing: ['nothing'],
   fails: ['nothing', 'redrive', 'redrive', 'move', 'replay', 'submit'],
   expires: ['nothing', 'redrive'],
+  'has its next step refused': ['redrive', 'redrive', 'move'],
   'is deleted': ['restore'],
   'is cancelled while it waits': ['nothing', 'submit'],
   'is cancelled while it runs': ['nothing', 'nothing', 'submit', 'replay'],
@@ -52,6 +64,10 @@ export interface Order {
   /** The first answers of the bank in each life of the victim. */
   readonly retries: readonly Answer[];
   readonly pauseMs: number;
+  /** The exception with which the victim fails. */
+  readonly error: string | number | undefined;
+  /** The time from the return of the victim to the repair of a refusal. Undefined: the repair follows a failed redrive. */
+  readonly repairMs: number | undefined;
   /** The result of the victim. */
   readonly value: Account['value'];
 }
@@ -59,20 +75,24 @@ export interface Order {
 export const pick = <One>(random: Random, all: readonly One[]): One => all[random.integer(0, all.length - 1)]!;
 
 /** Only Celery has workflows, expiry and `revoke()`. */
-export function drawOrder(random: Random, name: string, setup: Setup): Order {
+export function drawOrder(random: Random, name: string, setup: Setup, only = /./): Order {
   const isCelery = setup !== 'jobs';
-  const events = (Object.keys(EVENTS) as Event[]).filter(one => isCelery || !/expires|revoked/.test(one));
-  const event = pick(random, [...events, 'fails', 'fails', 'is cancelled while it runs'] as const);
+  const events = (Object.keys(EVENTS) as Event[]).filter(one => isCelery || !/expires|revoked|refused/.test(one));
+  const weighted = [...events, 'fails', 'fails', 'is cancelled while it runs'] as const;
+  const event = pick(
+    random,
+    weighted.filter(one => only.test(one)),
+  );
+  const isRefused = event === 'has its next step refused';
   const next = pick<Order['next']>(random, EVENTS[event]);
   // The poll of a chord ends when one of its tasks is cancelled.
   const isFirst = next === 'submit' || next === 'restore' || (next === 'replay' && event !== 'fails');
   // A chord needs results, and with Redis it does not survive a failure.
   const hasChords = setup === 'redis' ? next === 'nothing' : setup !== 'no-results';
-  const shape = isCelery
-    ? pick(random, ['single', 'single', 'chain', hasChords ? 'chord' : 'chain'] as const)
-    : 'single';
+  const shapes = ['single', 'single', 'chain', hasChords ? 'chord' : 'chain'] as const;
+  const shape = isCelery ? pick(random, shapes.slice(isRefused ? 2 : 0)) : 'single';
   const length = { single: 1, chain: 3, chord: 4 }[shape];
-  const at = isFirst ? 0 : random.integer(0, length - 1);
+  const at = isFirst || (isRefused && shape === 'chord') ? 0 : random.integer(0, length - (isRefused ? 2 : 1));
   const queue = (): string => pick(random, QUEUES.slice(0, 3));
   // Celery gives a task up if a full queue refuses its retry, so only other steps meet that queue.
   const withRoom = (one: string): string => (setup === 'no-results' && one === 'slow' ? 'jobs' : one);
@@ -99,6 +119,22 @@ export function drawOrder(random: Random, name: string, setup: Setup): Order {
   const revokes =
     (!isCelery || next === 'nothing') && (event === 'is revoked before it arrives' || random.next() < 0.5);
   const pauseMs = random.integer(0, 1_500);
+  const value = pick(
+    random,
+    VALUES.filter(one => !isInHeader || isStorable(one, setup)),
+  );
+  if (isRefused) {
+    // The second task of a header is refused after the first one was sent.
+    const refused = at + (shape === 'chord' ? random.integer(1, 2) : 1);
+    const { id, queue } = steps[refused]!;
+    steps[refused] = {
+      id,
+      queue: withRoom(queue),
+      exchange: `gate-${name}`,
+      ...(random.next() < 0.5 && { expects: value }),
+    };
+    steps[at] = { ...steps[at]!, patience: PATIENCE_SECONDS };
+  }
   return {
     shape,
     steps,
@@ -108,10 +144,19 @@ export function drawOrder(random: Random, name: string, setup: Setup): Order {
     revokes,
     retries,
     pauseMs,
-    value: pick(
-      random,
-      VALUES.filter(one => !isInHeader || isStorable(one, setup)),
-    ),
+    value,
+    error: pick(random, [
+      undefined,
+      'MemoryError',
+      random.integer(0, 999),
+      random.integer(0, 999),
+      random.integer(0, 999),
+    ]),
+    repairMs: pick(random, [
+      undefined,
+      random.integer(0, 2_000 * PATIENCE_SECONDS),
+      random.integer(0, 2_000 * PATIENCE_SECONDS),
+    ]),
   };
 }
 

@@ -1,5 +1,6 @@
 """The Celery application of `npm run long -- orders`. As a program, it executes the requests in its input."""
 
+import builtins
 import json
 import os
 import socket
@@ -7,7 +8,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import warren_celery
-from celery import Celery, chain, chord
+from celery import VERSION, Celery, chain, chord, signals
 from kombu import Exchange, Queue
 
 SETUP = json.loads(os.environ["ORDERS"])
@@ -33,15 +34,30 @@ VALUES = {
     "100 kB": "x" * 100_000,
     "cyclic": CYCLE,
     "BigInt": 10**30,
-    "bytes": b"\xff\x00",
+    "bytes": b"\xff\x00" if VERSION >= (5, 3) else "\xff\x00",
     "Map": {(1, 2): 3},
     "Response": object(),
 }
+ERRORS = [name for name, one in vars(builtins).items() if isinstance(one, type) and issubclass(one, BaseException)]
+ARGUMENTS = {
+    "BaseExceptionGroup": ("invalid IBAN", [SystemExit()]),
+    "ExceptionGroup": ("invalid IBAN", [MemoryError()]),
+    "UnicodeDecodeError": ("ascii", b"\xff", 0, 1, "invalid IBAN"),
+    "UnicodeEncodeError": ("ascii", "é", 0, 1, "invalid IBAN"),
+    "UnicodeTranslateError": ("é", 0, 1, "invalid IBAN"),
+}
+SEND_SECONDS = warren_celery.attempts.SEND_SECONDS
+
+
+@signals.task_prerun.connect
+def set_patience(kwargs, **_):
+    warren_celery.attempts.SEND_SECONDS = kwargs.get("patience") or SEND_SECONDS
 
 
 @app.task(name="step", bind=True, max_retries=None)
-def step(self):
+def step(self, *given, expects=None, patience=None):
     """Calls the bank, and tells it when the attempt has run to its end."""
+    assert expects is None or given == (VALUES[expects],), "the step has got another value"
     with socket.create_connection(("127.0.0.1", SETUP["bank"])) as bank:
         bank.sendall(f"{self.request.id} {SETUP['name']}\n".encode())
         answer = json.loads(bank.makefile().readline())
@@ -50,15 +66,23 @@ def step(self):
                 exc=ConnectionError("the bank is down"), countdown=answer["seconds"], queue=answer.get("queue")
             )
         if answer["kind"] == "fail":
-            raise ValueError("invalid IBAN")
+            error = answer.get("error", "ValueError")
+            name = error if isinstance(error, str) else ERRORS[error % len(ERRORS)]
+            raise getattr(builtins, name)(*ARGUMENTS.get(name, ["invalid IBAN"]))
         bank.sendall(b"end\n")
     if self.request.retries:
         self.update_state(state="PROGRESS", meta=VALUES[answer["value"]])
     return VALUES[answer["value"]]
 
 
+def signature(id, expects=None, patience=None, **options):
+    if "exchange" in options:
+        options["routing_key"] = options["queue"]
+    return step.signature((), {"expects": expects, "patience": patience}, immutable=not expects, task_id=id, **options)
+
+
 def submit(shape, steps):
-    first, *others = (step.si().set(task_id=one.pop("id"), **one) for one in steps)
+    first, *others = (signature(**one) for one in steps)
     if shape == "chord":
         others = [chord(others[:-1], others[-1])]
     (chain(first, *others) if others else first).delay()

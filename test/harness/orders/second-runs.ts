@@ -5,8 +5,11 @@
 import { getOrCreate } from '../../../src/lib/maps.ts';
 import { nowMs } from '../waiting.ts';
 
-/** The closed list of causes. The planned restart of a node is none, unless its deadline cuts a job off. */
-export type Cause = 'threw' | 'timed out' | 'replayed' | Interruption;
+/**
+ * The closed list of causes. The planned restart of a node is none, unless its deadline cuts a job off. `redriven`: a dead letter is sent
+ * back, which excuses no job or step that has returned.
+ */
+export type Cause = 'threw' | 'timed out' | 'replayed' | 'redriven' | Interruption;
 type Interruption = 'worker killed' | 'stopped at a deadline' | 'connection lost';
 
 /** After this time, the acknowledgement of a run must be stored, so an interruption no longer concerns the run. */
@@ -83,7 +86,10 @@ export class SecondRuns {
       const unused = [...(this.#excuses.get(job) ?? [])];
       for (let i = 1; i < runs.length; i++) {
         unused.unshift(...this.#excusesAfter(runs[i - 1]!));
-        const at = unused.findIndex(({ fromMs }) => fromMs <= runs[i]!.beganMs);
+        const hasReturned = runs[i - 1]!.outcome === 'returned';
+        const at = unused.findIndex(
+          ({ cause, fromMs }) => fromMs <= runs[i]!.beganMs && !(cause === 'redriven' && hasReturned),
+        );
         if (at < 0) {
           unexplained.push(`run ${i + 1} of ${job}${step ? `, step ${step}` : ''}: ${runs.map(described).join('; ')}`);
           break;

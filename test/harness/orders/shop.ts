@@ -23,6 +23,8 @@ export interface ShopOptions {
   readonly bank: number;
   readonly runs: SecondRuns;
   readonly python: string;
+  /** Called when a worker has ended without a signal. Another one replaces it. */
+  readonly onExit: (worker: string) => void;
 }
 
 /** The processes of an application: workers, and one that submits orders and reads their results. */
@@ -46,6 +48,7 @@ export class Shop {
     const { operator, setup } = this.#options;
     await operator.ask('PUT', 'vhosts/%', {});
     await operator.ask('PUT', 'permissions/%/guest', { configure: '.*', write: '.*', read: '.*' });
+    await operator.ask('PUT', 'exchanges/%/steps', { type: 'direct' });
     for (const name of QUEUES) {
       this.#queues[name] = {
         'x-track': '1D',
@@ -66,6 +69,7 @@ export class Shop {
         arguments: name === 'slow' ? { 'x-track': '1D' } : {},
       });
       await operator.ask('PUT', `queues/%/${name}`, { durable: true, arguments: this.#queues[name] });
+      await operator.ask('POST', `bindings/%/e/steps/q/${name}`, { routing_key: name });
       const settings = { 'delayed-retry-min': 1, ...(name === 'plain' && { 'cache-ttl': 1 }) };
       if (setup === 'jobs') await operator.ask('PUT', `warren/job-queues/%/${name}`, { settings });
     }
@@ -92,11 +96,15 @@ export class Shop {
     while ((await this.call('submit', ...values).catch(isFull)) === true) await delay(500);
   }
 
-  /** Replaces the older worker. */
-  async deploy(how: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+  /** The name of the worker that the next deploy replaces. */
+  get oldest(): string {
+    return this.#names.get(this.#workers[0]!)!;
+  }
+
+  async deploy(how: 'SIGTERM' | 'SIGKILL', graceMs = GRACE_MS): Promise<void> {
     this.#workers.push(this.#start(true));
     const old = this.#workers.shift()!;
-    if (how === 'SIGTERM' && (await endsInTime(old))) return kill(old);
+    if (how === 'SIGTERM' && (await endsInTime(old, graceMs))) return kill(old);
     const cause = how === 'SIGKILL' ? 'worker killed' : 'stopped at a deadline';
     await this.#options.runs.interrupt(
       cause,
@@ -106,7 +114,7 @@ export class Shop {
   }
 
   async close(): Promise<void> {
-    for (const child of [...this.#workers, this.#web]) if (child) kill(child);
+    for (const child of [...this.#workers.splice(0), this.#web]) if (child) kill(child);
     this.#backends.close?.();
   }
 
@@ -147,13 +155,19 @@ export class Shop {
     });
     own(-child.pid!);
     this.#names.set(child, name);
+    child.once('exit', () => {
+      if (!this.#workers.includes(child)) return;
+      kill(child);
+      this.#options.onExit(name);
+      this.#workers[this.#workers.indexOf(child)] = this.#start(true);
+    });
     return child;
   }
 }
 
-async function endsInTime(child: ChildProcess): Promise<boolean> {
+async function endsInTime(child: ChildProcess, graceMs: number): Promise<boolean> {
   if (!child.kill('SIGTERM')) return true;
-  return once(child, 'exit', { signal: AbortSignal.timeout(GRACE_MS) }).then(
+  return once(child, 'exit', { signal: AbortSignal.timeout(graceMs) }).then(
     () => true,
     () => false,
   );
