@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { afterAll, beforeAll, it, type TestContext } from 'vitest';
 import { connect, type Job, type Warren } from '../../src/client/client.ts';
 import type { LeaseRow } from '../../src/http-api/queues.ts';
@@ -8,7 +8,7 @@ import { errorInfoOf, GrpcTestClient, loginMetadata } from '../harness/clients/g
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
-import { eventually } from '../harness/waiting.ts';
+import { delay, eventually } from '../harness/waiting.ts';
 
 let cluster: RunningCluster;
 let warren: Warren;
@@ -97,33 +97,82 @@ it.concurrent('shows a lease to an operator, who releases it', async context => 
   context.expect(await handle.result()).toEqual({ attempt: 1, wasTold: true });
 });
 
-it.concurrent('accepts a handler that returns after the abort, and counts no failure if it throws', async context => {
+it.concurrent('gives back the job of a handler that has seen an abort, and accepts one that has not', async context => {
   const port = await CuttablePort.open();
   const errors: string[] = [];
-  const own = await connect(port.leadTo(cluster.ports[1]!.grpc), { onError: ({ code }) => errors.push(code) });
+  const own = await connect(port.leadTo(cluster.ports[1]!.grpc), { onError: ({ message }) => errors.push(message) });
   context.onTestFinished(() => own.close().then(() => port.close()));
   const jobs = await warren.jobs('doubted', { attempts: 1 });
+  const KINDS = ['returns', 'throws', 'steps', 'deaf', 'deaf with steps', 'reads late', 'swallowed'];
   const runs: string[] = [];
-  const work = async (how: unknown, { signal }: Job): Promise<string> => {
-    if (runs.push(how as string) > 3) return 'again';
-    if (how === 'swallowed') return 'first';
-    await once(signal, 'abort');
-    port.heal();
-    if (how === 'throws') throw signal.reason;
-    return 'first';
+  const doubt = new EventEmitter().setMaxListeners(0);
+  let isHealed = false;
+  const work = async (how: unknown, job: Job): Promise<unknown> => {
+    if (runs.push(how as string) > KINDS.length) return 'again';
+    if (how === 'swallowed') {
+      port.cut();
+      return 'first';
+    }
+    if (how === 'returns') job.signal.addEventListener('abort', () => doubt.emit('begun'));
+    await (how === 'throws' || how === 'steps' ? once(job.signal, 'abort') : once(doubt, 'begun'));
+    if (how === 'throws') throw job.signal.reason;
+    if (how === 'steps') return job.step('late', () => runs.push('late step'));
+    if (how === 'deaf with steps') return job.step('sure', () => ({ isHealed }));
+    if (how !== 'reads late') return 'first';
+    await job.saveProgress(1);
+    return { aborted: job.signal.aborted };
   };
-  (await own.jobs('doubted')).work(
-    (how, job) => {
-      if (how === 'swallowed' && runs.length === 2) port.cut();
-      return work(how, job);
-    },
-    { concurrency: 3, isPermanent: () => true },
-  );
-  const handles = await Promise.all(['returns', 'throws', 'swallowed'].map(how => jobs.publish(how)));
-  await eventually('three jobs to run', () => runs.length === 3);
+  (await own.jobs('doubted')).work(work, { concurrency: KINDS.length, isPermanent: () => true });
+  const handles = await Promise.all(KINDS.map(how => jobs.publish(how, { id: how })));
+  await eventually('all jobs to run', () => runs.length === KINDS.length);
   port.refuseCallers();
-  context.expect(await Promise.all(handles.map(one => one.result()))).toEqual(['first', 'again', 'first']);
-  context.expect(errors).not.toContain('JOB_FAILED');
+  await once(doubt, 'begun');
+  await new Promise(setImmediate);
+  isHealed = true;
+  port.heal();
+  const results = await Promise.all(handles.map(one => one.result()));
+  context.expect(results).toEqual(['again', 'again', 'again', 'first', { isHealed }, { aborted: false }, 'first']);
+  context.expect(runs).not.toContain('late step');
+  context.expect(errors.join()).not.toContain('has failed');
+  const lines = errors.map(text => /^job '(.+?)'.* is aborted, because no node has renewed the lease/.exec(text)?.[1]);
+  context.expect(lines.filter(Boolean)).toEqual(['returns', 'throws', 'steps']);
+});
+
+it.concurrent('gives back a leased job whose handler returns at the deadline of stop', async context => {
+  const proxy = await startCutProxy(cluster.ports[1]!.grpc);
+  const errors: string[] = [];
+  const own = await connect(proxy.address, { onError: ({ message }) => errors.push(message) });
+  context.onTestFinished(proxy.close);
+  const jobs = await warren.jobs('stopped', { attempts: 1 });
+  const handle = await jobs.publish(1, { id: 'one' });
+  (await own.jobs('stopped')).work(async (_, { signal, saveProgress }) => {
+    proxy.cut();
+    await saveProgress(1);
+    void own.stop({ timeoutMs: 1 });
+    await once(signal, 'abort');
+    jobs.work(() => 'whole');
+    return 'half';
+  });
+  context.expect(await handle.result()).toBe('whole');
+  context.expect(errors.join()).toContain("job 'one' of queue 'stopped' is aborted, because the deadline of stop");
+});
+
+it.concurrent('does not count the wait for the broker as the time of a handler', async context => {
+  const port = await CuttablePort.open();
+  const own = await connect(port.leadTo(cluster.ports[1]!.grpc), { onError() {} });
+  context.onTestFinished(() => own.close().then(() => port.close()));
+  const jobs = await own.jobs('waiting', { attempts: 1 });
+  const handle = await (await warren.jobs('waiting')).publish(1);
+  const work = async (_: unknown, job: Job): Promise<boolean> => {
+    await job.step('first', () => {
+      port.cut();
+      port.refuseCallers();
+      void delay(2_500).then(() => port.heal());
+    });
+    return job.signal.aborted;
+  };
+  jobs.work(work, { timeoutMs: 2_000 });
+  context.expect(await handle.result()).toBe(false);
 });
 
 it.concurrent('refuses a wrong or foreign renewal, and drops oversized values', async ({ expect, onTestFinished }) => {

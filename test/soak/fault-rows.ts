@@ -37,9 +37,10 @@ export const FAULTS: readonly Row[] = [
   },
   {
     name: 'running-jobs',
-    shows: '10,000 jobs of up to 20 s pass 50 kills, freezes, partitions and restarts of nodes, and none runs twice',
+    shows:
+      '10,000 jobs pass 50 faults of one or all nodes; none is done without its work, or runs twice without a cause',
     paths: `${GUARANTEE} src/client src/protocols/grpc`,
-    short: [program('running-jobs --seed $SEED --jobs 800 --faults 4')],
+    short: [program('running-jobs --seed $SEED --jobs 800 --faults 5')],
     full: [program('running-jobs --seed $SEED')],
   },
   {

@@ -1,9 +1,9 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import type { ServiceError } from '@grpc/grpc-js';
-import { ConsumeRequestSchema, type ConsumeResponse, type Delivery } from '../../gen/warren/v1/broker_pb.ts';
+import { type ConsumeOpened, ConsumeRequestSchema, type ConsumeResponse } from '../../gen/warren/v1/broker_pb.ts';
 import { DELAY_MAX_MS } from '../../lib/clock.ts';
 import { LEASE_MS } from '../../message/job-lease.ts';
-import { type SaveText, UnsavedProgress } from '../job-state/progress.ts';
+import { UnsavedProgress } from '../job-state/progress.ts';
 import type { Connection } from '../link/connection.ts';
 import { RESPONSE_BYTES_MAX } from '../link/dial.ts';
 import { afterRunning, handOutInTurn, mayHandOut } from '../link/event-loop.ts';
@@ -20,13 +20,13 @@ import {
   text,
   whole,
 } from '../values/checks.ts';
-import { errorInfoOf, lostMessage, toWarrenError, type WarrenError } from '../values/errors.ts';
+import { errorInfoOf, toWarrenError, type WarrenError } from '../values/errors.ts';
 import { toFields, type Value } from '../values/fields.ts';
-import { Lease } from './lease.ts';
+import { type BrokerAccess, Cancellations } from './cancellations.ts';
+import { Hold, type Holder } from './hold.ts';
+import { type Break, Lease } from './lease.ts';
 import { Message } from './message.ts';
-import { type BrokerAccess, MessageSignals } from './message-signals.ts';
 import { GIVEN_BACK, inRequests, type Settled, Settlements } from './settlements.ts';
-import { watchSilence } from './silent-stream.ts';
 
 /** The options of a consumer. */
 export interface ConsumeOptions {
@@ -87,6 +87,10 @@ const LAST_RENEWAL_MS = 2_000;
 /** The maximum time for which `stop` waits for a node after its deadline. */
 const AFTER_DEADLINE_MS = 900;
 
+/** Why a consumer gives its messages back. */
+const PAST_DEADLINE = 'the deadline of stop has passed';
+const CLOSED = 'the consumer was closed';
+
 type Result = IteratorResult<Message, undefined>;
 const DONE: Result = { done: true, value: undefined };
 
@@ -97,11 +101,10 @@ const DONE: Result = { done: true, value: undefined };
 export class Consumer implements AsyncIterableIterator<Message, undefined> {
   readonly #link: Link;
   readonly #broker: BrokerAccess;
-  #signals: MessageSignals;
   /** The lease of a worker's present stream. */
   #lease: Lease | undefined;
-  /** The leases of broken streams. */
-  readonly #kept = new Set<Lease>();
+  /** The leases of broken streams. A stream that was only silent is cancelled when its lease has ended. */
+  readonly #kept = new Map<Lease, Stream<'consume'>>();
   /** Called while the consumer closes, when a lease was renewed or has ended. */
   #renewed: (() => void) | undefined;
   readonly #queue: string;
@@ -110,8 +113,8 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
   #stream: Stream<'consume'> | undefined;
   #settlements = new Settlements();
   #unsaved = new UnsavedProgress();
-  /** The numbers of all unsettled messages, ascending. The last ones are in `#messages`. */
-  #unsettled = new Set<number>();
+  /** All unsettled messages of the stream, in their order. The last ones are in `#messages`. */
+  #unsettled = new Set<Hold>();
   /** The messages of broken streams on which a worker still works. The prefetch is less by their number, because they occupy its slots. */
   #orphans = 0;
   /** Whether the deadline of `stop` has passed. */
@@ -141,7 +144,6 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
   constructor(broker: BrokerAccess, queue: string, options: ConsumerSettings, closed: (error?: WarrenError) => void) {
     this.#link = broker.link;
     this.#broker = broker;
-    this.#signals = new MessageSignals(broker, queue);
     this.#queue = queue;
     this.#options = options;
     this.#closed = closed;
@@ -178,6 +180,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     if (timeoutMs === undefined) return this.#stopped;
     let cancel = this.#link.after(timeoutMs, () => {
       this.#isLate = true;
+      for (const lease of this.#kept.keys()) lease.giveUp(PAST_DEADLINE);
       this.#giveBack(this.#unsettled.size);
       cancel = afterRunning(this.#link, AFTER_DEADLINE_MS, () => this.#abandon());
     });
@@ -223,15 +226,18 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
 
   /** Returns the last messages to their queue. Those of a stream stay in it anyway. */
   #giveBack(count: number): void {
-    const numbers = [...this.#unsettled].slice(this.#unsettled.size - count);
-    for (const number of numbers) {
-      this.#unsettled.delete(number);
-      this.#signals.lose(number);
-      this.#lease?.settled(number, GIVEN_BACK);
-      if (this.#nextOffset === undefined) this.#settlements.add(number, GIVEN_BACK);
+    for (const hold of this.#last(count)) {
+      this.#unsettled.delete(hold);
+      hold.lose(PAST_DEADLINE);
+      this.#lease?.settled(hold, GIVEN_BACK);
+      if (this.#nextOffset === undefined) this.#settlements.add(hold.number, GIVEN_BACK);
     }
     this.#flush();
     this.#progress?.();
+  }
+
+  #last(count: number): Hold[] {
+    return [...this.#unsettled].slice(this.#unsettled.size - count);
   }
 
   /** Ends all loops. Unsettled messages return to the queue. */
@@ -244,7 +250,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
 
   /** Whether the shard has all settlements of a worker. */
   get #isConfirmed(): boolean {
-    return this.#lease?.isConfirmed !== false && [...this.#kept].every(lease => lease.isConfirmed);
+    return this.#lease?.isConfirmed !== false && [...this.#kept.keys()].every(lease => lease.isConfirmed);
   }
 
   async #endLeases(): Promise<void> {
@@ -257,14 +263,17 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
       };
       this.#renewed();
     });
-    for (const lease of this.#kept) lease.end();
+    for (const [lease, stream] of this.#kept) {
+      lease.end(CLOSED);
+      stream.cancel();
+    }
   }
 
   async #close(): Promise<void> {
     const [stream, lease] = [this.#stream, this.#lease];
     this.#flush();
-    this.#end();
-    for (const kept of this.#kept) kept.giveUp();
+    this.#end(CLOSED);
+    for (const kept of this.#kept.keys()) kept.giveUp(CLOSED);
     if (stream === undefined) return;
     const ended = new Promise<ServiceError | undefined>(resolve => {
       for (const event of ['end', 'error']) stream.once(event, resolve);
@@ -273,7 +282,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     stream.end();
     // A node that fails now may have swallowed the last acknowledgements.
     if ((await ended) !== undefined && !this.#isAbandoned && lease?.isGranted && !lease.isConfirmed)
-      this.#keep(lease, []);
+      this.#keep(lease, stream, { length: 'short' }, []);
   }
 
   async return(): Promise<Result> {
@@ -281,36 +290,38 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     return DONE;
   }
 
-  #end(): void {
+  #end(cause: string): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#loseStream();
+    this.#loseStream(cause);
     for (const { resolve } of this.#waiting.splice(0)) resolve(DONE);
   }
 
-  #loseStream(mayKeep = false): void {
-    const lease = this.#lease;
-    this.#lease = undefined;
-    if (lease?.isGranted && mayKeep)
-      this.#keep(lease, [...this.#unsettled].slice(this.#unsettled.size - this.#messages.length));
-    else lease?.giveUp();
-    if (this.#options.isOfWorker && this.#stream !== undefined)
-      this.#orphans += this.#unsettled.size - this.#messages.length;
+  /** Without `kept`, the lease has ended with the stream. */
+  #loseStream(cause: string, kept?: Break): void {
+    const [stream, lease] = [this.#stream, this.#lease];
+    if (stream === undefined) return;
     this.#stream = undefined;
+    this.#lease = undefined;
+    if (lease?.isGranted && kept) this.#keep(lease, stream, kept, this.#last(this.#messages.length));
+    else lease?.giveUp(cause);
+    if (this.#options.isOfWorker) this.#orphans += this.#unsettled.size - this.#messages.length;
+    for (const hold of this.#unsettled) if (!lease?.holds(hold)) hold.lose(cause);
+    this.#unsettled.clear();
     this.#messages = [];
     this.#unsaved.lose();
-    for (const number of this.#unsettled) if (!lease?.holds(number)) this.#signals.lose(number);
     this.#progress?.();
   }
 
-  #keep(lease: Lease, unbegun: readonly number[]): void {
+  #keep(lease: Lease, stream: Stream<'consume'>, how: Break, unbegun: readonly Hold[]): void {
     const changed = (): void => {
       this.#progress?.();
       this.#renewed?.();
     };
-    this.#kept.add(lease);
-    void lease.keep(unbegun, changed).then(() => {
+    this.#kept.set(lease, stream);
+    void lease.keep(how, unbegun, changed).then(() => {
       this.#kept.delete(lease);
+      stream.cancel();
       changed();
     });
   }
@@ -324,7 +335,8 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
 
   async #open(): Promise<void> {
     try {
-      const { connection, stream } = await this.#link.open('consume');
+      const lease = this.#options.isOfWorker ? new Lease(this.#link, this.#queue) : undefined;
+      const { connection, stream } = await this.#link.open('consume', lease && (() => lease.isAtStake));
       if (this.#state !== 'open') {
         stream.cancel();
         stream.on('error', () => {});
@@ -332,13 +344,11 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
       }
       this.#stream = stream;
       this.#settlements = new Settlements();
-      this.#unsettled = new Set();
-      this.#signals = new MessageSignals(this.#broker, this.#queue);
-      if (this.#options.isOfWorker) this.#lease = new Lease(this.#link, this.#queue, this.#signals);
+      this.#lease = lease;
       this.#unsaved = new UnsavedProgress();
-      stream.on('data', (response: ConsumeResponse) => this.#receive(stream, response));
+      const holder = this.#holderOf(stream, lease);
+      stream.on('data', (response: ConsumeResponse) => this.#receive(stream, holder, response));
       stream.on('error', (error: ServiceError) => void this.#broke(connection, stream, error));
-      if (this.#lease !== undefined) watchSilence(stream, this.#lease);
       this.#send(stream, { case: 'open', value: this.#request() });
     } catch (error) {
       this.#fail(error as WarrenError);
@@ -373,7 +383,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
         'x-stream-offset': begin,
       }),
       responseBytesMax: RESPONSE_BYTES_MAX,
-      ...(this.#lease && { lease: this.#lease.secret }),
+      ...(this.#lease && { lease: this.#lease.secret, keepsLeaseAtTimeout: true }),
     };
   }
 
@@ -381,20 +391,14 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     stream.write(create(ConsumeRequestSchema, { request: request! }));
   }
 
-  #receive(stream: Stream<'consume'>, { response }: ConsumeResponse): void {
+  #receive(stream: Stream<'consume'>, holder: Holder, { response }: ConsumeResponse): void {
     if (this.#stream !== stream) return;
+    const nowMs = performance.now();
+    this.#lease?.heard(nowMs);
+    if (response.case === undefined) return;
     this.#pauseMs = PAUSE_MIN_MS;
-    if (response.case === 'opened') this.#signals.consumerName = response.value.consumerId ?? '';
-    if (response.case === 'opened') this.#takesSettles = response.value.takesSettles;
-    if (response.case === 'opened' && response.value.streamOffset !== undefined) {
-      this.#nextOffset = Number(response.value.streamOffset);
-    }
-    if (response.case === 'opened' && this.#lease !== undefined) {
-      this.#lease.isGranted = !response.value.leasePending;
-      if (response.value.leaseTimeoutMs === undefined) this.#lease = undefined;
-      else this.#lease.timeoutMs = Number(response.value.leaseTimeoutMs);
-    }
-    if (response.case === 'leaseGranted' && this.#lease !== undefined) this.#lease.isGranted = true;
+    if (response.case === 'opened') this.#opened(holder, response.value);
+    if (response.case === 'leaseGranted') this.#lease?.grant();
     if (response.case === 'settled') {
       this.#lease?.confirmed(response.value);
       this.#progress?.();
@@ -406,51 +410,59 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     if (response.case === 'progressStored') this.#unsaved.answered(response.value);
     if (response.case !== 'deliveries') return;
     const { deliveries } = response.value;
-    for (const { number, receipt } of deliveries) {
-      this.#unsettled.add(Number(number));
-      this.#lease?.delivered(Number(number), Number(receipt));
+    for (const delivery of deliveries) {
+      const hold = new Hold(holder, delivery, nowMs);
+      this.#unsettled.add(hold);
+      this.#lease?.delivered(hold);
+      if (this.#state !== 'stopping') this.#messages.push(new Message(delivery, hold, this.#link.notices.warn));
     }
     if (this.#state === 'stopping') this.#giveBack(deliveries.length);
-    else for (const delivery of deliveries) this.#messages.push(this.#messageOf(stream, delivery));
     if (this.#hasMatch) handOutInTurn(this.#handOutToWaiting);
   }
 
-  #messageOf(stream: Stream<'consume'>, delivery: Delivery): Message {
-    const number = Number(delivery.number);
-    const lease = this.#lease;
-    const signals = this.#signals;
-    let isSettled = false;
-    const settle = (settled: Settled): boolean => {
-      if (this.#stream !== stream) this.#orphanEnded();
-      if (!(this.#stream === stream ? this.#unsettled.delete(number) : lease?.holds(number))) return false;
-      isSettled = true;
-      signals.settled(number);
-      if (this.#stream !== stream) return lease!.settled(number, settled);
-      lease?.settled(number, settled);
-      this.#settlements.add(number, settled);
-      this.#planFlush();
-      this.#progress?.();
-      return true;
-    };
-    const signal = (id: string | undefined): AbortSignal => {
-      if (this.#stream === stream ? this.#unsettled.has(number) : lease?.isSureOf(number))
-        return signals.of(number, id);
-      return isSettled ? new AbortController().signal : AbortSignal.abort(lostMessage());
-    };
+  #opened(holder: Holder, { consumerId = '', takesSettles, streamOffset, ...terms }: ConsumeOpened): void {
+    holder.cancellations.consumerName = consumerId;
+    this.#takesSettles = takesSettles;
+    if (streamOffset !== undefined) this.#nextOffset = Number(streamOffset);
+    if (terms.leaseTimeoutMs === undefined) this.#lease = undefined;
+    if (this.#lease === undefined) return;
+    this.#lease.timeoutMs = Number(terms.leaseTimeoutMs);
+    if (!terms.leasePending) this.#lease.grant();
+  }
+
+  /** Settlements and progress go over the stream while it works, and then by its lease. */
+  #holderOf(stream: Stream<'consume'>, lease: Lease | undefined): Holder {
     const unsaved = this.#unsaved;
-    const save: SaveText = (progress, percent) => {
-      const saved = unsaved.add();
-      const value = {
-        number: BigInt(number),
-        progress,
-        ...(percent !== undefined && { percent: Math.round(percent) }),
-      };
-      if (this.#stream === stream) this.#send(stream, { case: 'progress', value });
-      else unsaved.lose();
-      if (lease === undefined) return saved;
-      return saved.catch(error => (this.#stream === stream ? Promise.reject(error) : lease.save(number, value)));
+    return {
+      cancellations: new Cancellations(this.#broker, this.#queue),
+      isSure: () => lease?.isSure !== false,
+      settle: (hold, settled) => {
+        if (this.#stream === stream) return this.#settle(hold, settled);
+        this.#orphanEnded();
+        if (!lease?.holds(hold)) return false;
+        const isAccepted = lease.settled(hold, settled);
+        hold.settled();
+        return isAccepted;
+      },
+      save: (hold, progress, percent) => {
+        const saved = unsaved.add();
+        const value = { progress, ...(percent !== undefined && { percent: Math.round(percent) }) };
+        if (this.#stream !== stream) unsaved.lose();
+        else this.#send(stream, { case: 'progress', value: { ...value, number: BigInt(hold.number) } });
+        if (lease === undefined) return saved;
+        return saved.catch(error => (this.#stream === stream ? Promise.reject(error) : lease.save(hold, value)));
+      },
     };
-    return new Message(delivery, settle, signal, save, this.#link.notices.warn);
+  }
+
+  #settle(hold: Hold, settled: Settled): boolean {
+    if (!this.#unsettled.delete(hold)) return false;
+    hold.settled();
+    this.#lease?.settled(hold, settled);
+    this.#settlements.add(hold.number, settled);
+    this.#planFlush();
+    this.#progress?.();
+    return true;
   }
 
   /** Whether a message and a loop wait for each other. */
@@ -485,12 +497,12 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
   async #broke(connection: Connection, stream: Stream<'consume'>, error: ServiceError): Promise<void> {
     if (this.#stream !== stream) return;
     const isPassing = this.#link.failed(connection, error);
-    this.#loseStream(isPassing && errorInfoOf(error)?.metadata.lease !== 'ended');
-    if (!isPassing) {
-      const refusal = toWarrenError(error);
-      if (!this.#options.isOfWorker || refusal.code !== 'ACKNOWLEDGEMENT_TIMEOUT') return this.#fail(refusal);
-      this.#link.notices.error(refusal);
-    }
+    const refusal = toWarrenError(error);
+    const goesOn = isPassing || (this.#options.isOfWorker && refusal.code === 'ACKNOWLEDGEMENT_TIMEOUT');
+    const kept = goesOn ? breakOf(error) : undefined;
+    this.#loseStream(`the stream has ended (${refusal.message})`, kept);
+    if (!goesOn) return this.#fail(refusal);
+    if (!isPassing && kept === undefined) this.#link.notices.error(refusal);
     await this.#link.pause(this.#pauseMs);
     this.#pauseMs = Math.min(this.#pauseMs * 2, PAUSE_MAX_MS);
     // The pauses keep the process alive while all slots are occupied.
@@ -504,7 +516,17 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     const waiting = this.#waiting.shift();
     if (waiting === undefined) this.#error = error;
     else waiting.reject(error);
-    this.#end();
+    this.#end(error.message);
     this.#closed(error);
   }
+}
+
+/** Reads the fate of a lease from the error of its stream. Undefined: the lease has ended. */
+function breakOf(error: ServiceError): Break | undefined {
+  const info = errorInfoOf(error);
+  // The error comes from a proxy or from the connection.
+  if (info === undefined) return { length: 'short' };
+  const { lease, timeoutMs } = info.metadata;
+  if (lease === 'short') return { length: 'short', ...(timeoutMs && { exceededMs: Number(timeoutMs) }) };
+  return lease === 'ended' || info.reason === 'ACKNOWLEDGEMENT_TIMEOUT' ? undefined : { length: 'long' };
 }

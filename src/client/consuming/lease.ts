@@ -1,21 +1,42 @@
+/**
+ * The jobs of one stream of a worker (R41), which outlast that stream.
+ *
+ * - `pending`: the shard does not know the lease, so the jobs end with their stream.
+ * - `granted`: the stream works. The lease only remembers the settlements that the shard may lack.
+ * - `kept`: the stream has broken. The lease sends its reports to any node, and is renewed until the last job has ended.
+ * - `doubted`: no renewal was answered in time. Renewals go on, because a cluster that was down has kept the lease; an answer makes it `kept`.
+ * - `ended`: no further renewal begins.
+ *
+ * The lease must be doubted before it can expire in the shard.
+ */
 import { randomBytes } from 'node:crypto';
-import { BACKGROUND, DELAY_MAX_MS } from '../../lib/clock.ts';
+import { BACKGROUND } from '../../lib/clock.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { CLOSED_LEASE_MS, LEASE_MS, LEASE_SECRET_BYTES } from '../../message/job-lease.ts';
 import { refusedProgress } from '../job-state/progress.ts';
 import type { Link } from '../link/link.ts';
 import { type ErrorCode, lostMessage, WarrenError } from '../values/errors.ts';
-import type { MessageSignals } from './message-signals.ts';
+import type { Hold } from './hold.ts';
 import { bytesOfSettle, GIVEN_BACK, REQUEST_BYTES, type Settled, Settlements } from './settlements.ts';
+
+type LeaseState = 'pending' | 'granted' | 'kept' | 'doubted' | 'ended';
 
 /** Less than `CLOSED_LEASE_MS`, so that a worker learns of an operator's release before its jobs return. */
 const RENEW_EVERY_MS = 3_000;
 const RETRY_AFTER_MS = 500;
-/** Signals abort after these times from the break of the stream, and from the start of the last renewal that was answered. */
-const SURE_AFTER_BREAK_MS = CLOSED_LEASE_MS - 1_000;
-const SURE_AFTER_RENEWAL_MS = LEASE_MS - 5_000;
+const CHECK_EVERY_MS = 100;
+/** The time for which a worker relies on a lease of `CLOSED_LEASE_MS`, and on one of `LEASE_MS`. */
+const SURE_MS = { short: CLOSED_LEASE_MS - 1_000, long: LEASE_MS - 5_000 } as const;
 /** Other refusals, such as a missing permission, may pass while the lease holds. */
 const FINAL: ReadonlySet<ErrorCode> = new Set(['NO_LEASE', 'NO_QUEUE', 'CLOSED']);
+
+/** How a stream has ended. */
+export interface Break {
+  /** `long`: the node has ended the stream, and has started a lease of `LEASE_MS`. */
+  readonly length: keyof typeof SURE_MS;
+  /** Set if a delivery has exceeded this acknowledgement timeout. */
+  readonly exceededMs?: number;
+}
 
 interface Saving {
   readonly value: { readonly progress: string; readonly percent?: number };
@@ -23,42 +44,31 @@ interface Saving {
   readonly reject: (error: WarrenError) => void;
 }
 
-/** The receipt is 0 for a delivery without a lease. */
 type Report = { readonly receipt: number } & ({ readonly settled: Settled } | Saving);
 
-/**
- * The jobs of one stream of a worker (R41). While the stream works, this only remembers the settlements that the shard may lack. After it
- * has broken, `keep` sends them to any node, and renews the lease until the last job has ended.
- *
- * The signals of the jobs abort before the lease can end in the shard. The lease is then in doubt, but still renewed, because a cluster that
- * was down has kept it.
- */
 export class Lease {
   readonly secret = randomBytes(LEASE_SECRET_BYTES);
-  /** Whether the shard knows the lease. */
-  isGranted = false;
   /** The acknowledgement timeout, which no node watches after the stream; 0: none. */
   timeoutMs = 0;
-  /** Called when a lease that was kept has ended. */
-  onEnd = (): void => {};
   readonly #link: Link;
   readonly #queue: string;
-  readonly #signals: MessageSignals;
-  /** The receipts of unsettled deliveries, by their numbers. */
-  readonly #receipts = new Map<number, number>();
+  #state: LeaseState = 'pending';
+  /** The unsettled deliveries that have receipts. */
+  readonly #jobs = new Set<Hold>();
   /** In the order of the handlers' calls. */
   #unconfirmed: Report[] = [];
   #begunThrough = 0;
-  #isInDoubt = false;
-  #isOver = false;
-  #cancelDoubt = (): void => {};
-  #cancelTimeout = (): void => {};
-  #wake = (): void => {};
+  #sureUntilMs = 0;
+  /** Ends the pause between two renewals. */
+  #wake: (() => void) | undefined;
 
-  constructor(link: Link, queue: string, signals: MessageSignals) {
+  constructor(link: Link, queue: string) {
     this.#link = link;
     this.#queue = queue;
-    this.#signals = signals;
+  }
+
+  get isGranted(): boolean {
+    return this.#state !== 'pending';
   }
 
   get isConfirmed(): boolean {
@@ -67,35 +77,45 @@ export class Lease {
 
   /** Whether a job can run again if the lease expires. */
   get isAtStake(): boolean {
-    return this.isGranted && (this.#receipts.size > 0 || !this.isConfirmed);
+    return this.isGranted && (this.#jobs.size > 0 || !this.isConfirmed);
   }
 
-  holds(number: number): boolean {
-    return this.#receipts.has(number);
+  /** Reads the clock, because no timer has run if a handler has just blocked the event loop. */
+  get isSure(): boolean {
+    return this.#state === 'pending' || performance.now() < this.#sureUntilMs;
   }
 
-  isSureOf(number: number): boolean {
-    return this.holds(number) && !this.#isInDoubt;
+  grant(): void {
+    this.#state = 'granted';
   }
 
-  delivered(number: number, receipt: number): void {
-    if (receipt > 0) this.#receipts.set(number, receipt);
+  /** Called for each response on the stream. */
+  heard(nowMs: number): void {
+    this.#sureUntilMs = nowMs + SURE_MS.long;
   }
 
-  /** Returns false if the job is given back instead: a handler that throws after its signal was aborted has not failed. */
-  settled(number: number, settled: Settled): boolean {
-    const isExcused = this.#isInDoubt && settled.how !== 'ack';
-    if (!isExcused) this.#settle(number, settled);
-    else this.#settle(number, settled.pauseMs > 0 ? { ...settled, how: 'release' } : GIVEN_BACK);
+  holds(job: Hold): boolean {
+    return this.#jobs.has(job);
+  }
+
+  delivered(job: Hold): void {
+    if (job.receipt > 0) this.#jobs.add(job);
+  }
+
+  /** Returns false if the job is given back instead: a handler that was aborted has neither failed nor done its work. */
+  settled(job: Hold, settled: Settled): boolean {
+    const isExcused = job.state === 'aborted' || (job.state === 'doubted' && settled.how !== 'ack');
+    if (!isExcused) this.#settle(job, settled);
+    else this.#settle(job, settled.pauseMs > 0 ? { ...settled, how: 'release' } : GIVEN_BACK);
     return !isExcused;
   }
 
-  #settle(number: number, settled: Settled): void {
-    const receipt = this.#receipts.get(number) ?? 0;
-    this.#receipts.delete(number);
+  #settle(job: Hold, settled: Settled): void {
+    const { receipt } = job;
+    this.#jobs.delete(job);
     this.#begunThrough = Math.max(this.#begunThrough, receipt);
     this.#unconfirmed.push({ receipt, settled });
-    this.#wake();
+    this.#wake?.();
   }
 
   confirmed(count: number): void {
@@ -103,19 +123,17 @@ export class Lease {
   }
 
   /** Saves progress after the stream has broken. */
-  save(number: number, value: Saving['value']): Promise<void> {
-    const receipt = this.#receipts.get(number);
-    if (receipt === undefined) return Promise.reject(lostMessage());
-    this.#restartTimeout();
-    this.#wake();
-    return new Promise((resolve, reject) => this.#unconfirmed.push({ receipt, value, resolve, reject }));
+  save(job: Hold, value: Saving['value']): Promise<void> {
+    if (!this.holds(job)) return Promise.reject(lostMessage());
+    this.#wake?.();
+    return new Promise((resolve, reject) => this.#unconfirmed.push({ receipt: job.receipt, value, resolve, reject }));
   }
 
-  /** Takes the running jobs from their handlers. */
-  giveUp(settled = GIVEN_BACK): void {
-    for (const number of [...this.#receipts.keys()]) {
-      this.#signals.lose(number);
-      this.#settle(number, settled);
+  /** Takes running jobs from their handlers. */
+  giveUp(cause: string, settled = GIVEN_BACK, jobs = [...this.#jobs]): void {
+    for (const job of jobs) {
+      job.lose(cause);
+      this.#settle(job, settled);
     }
   }
 
@@ -123,22 +141,46 @@ export class Lease {
    * Called when the stream has broken. `unbegun`: the deliveries that no handler has got. `renewed` is called after each answer. Resolves when
    * the lease has ended.
    */
-  async keep(unbegun: readonly number[], renewed: () => void): Promise<void> {
-    for (const number of unbegun) this.#receipts.delete(number);
-    for (const receipt of this.#receipts.values()) this.#begunThrough = Math.max(this.#begunThrough, receipt);
+  async keep({ length, exceededMs }: Break, unbegun: readonly Hold[], renewed: () => void): Promise<void> {
+    const nowMs = performance.now();
+    this.#state = 'kept';
+    this.#sureUntilMs = nowMs + SURE_MS[length];
+    this.timeoutMs = exceededMs ?? this.timeoutMs;
+    for (const job of unbegun) this.#jobs.delete(job);
+    for (const job of this.#jobs) {
+      this.#begunThrough = Math.max(this.#begunThrough, job.receipt);
+      if (exceededMs === undefined) job.sinceMs = nowMs;
+    }
     this.#unconfirmed = this.#unconfirmed.filter(({ receipt }) => receipt > 0);
     // Unconfirmed settlements have usually arrived. The lease has then ended with the stream, unless other jobs were running.
     const sent = new Set(this.#unconfirmed);
     if (this.isAtStake) this.#link.hurry(CLOSED_LEASE_MS);
-    this.#doubtAfter(SURE_AFTER_BREAK_MS);
-    this.#restartTimeout();
-    while (!this.#isOver) {
-      const error = await this.#renew();
+    this.#check();
+    const refusal = await this.#renewUntilEnd(renewed);
+    if (this.#unconfirmed.some(one => 'settled' in one && one.settled.how === 'ack' && !sent.has(one))) {
+      const text = `a job of queue '${this.#queue}' may have ended after this worker lost it, so it can run again`;
+      this.#link.notices.error(new WarrenError('WARNING', text));
+    }
+    const isGone = refusal === undefined || refusal.code === 'NO_LEASE';
+    this.end(isGone ? 'the lease has expired or was released' : `the lease is not renewed (${refusal.message})`);
+  }
+
+  end(cause: string): void {
+    this.#state = 'ended';
+    this.giveUp(cause);
+    for (const report of this.#unconfirmed) if ('value' in report) report.reject(lostMessage(cause));
+  }
+
+  /** Returns the error that has ended the lease, if any. */
+  async #renewUntilEnd(renewed: () => void): Promise<WarrenError | undefined> {
+    while (this.#state !== 'ended') {
+      const sentMs = performance.now();
+      const error = await this.#renew(sentMs);
       if (error === undefined) {
         renewed();
         if (!this.isAtStake) break;
-        if (this.isConfirmed) await this.#rest();
-      } else if (FINAL.has(error.code) || (this.#isInDoubt && error.code !== 'UNAVAILABLE')) break;
+        if (this.isConfirmed) await this.#rest(sentMs + RENEW_EVERY_MS - performance.now());
+      } else if (FINAL.has(error.code) || (this.#state === 'doubted' && error.code !== 'UNAVAILABLE')) return error;
       else if (error.code === 'UNAUTHENTICATED') {
         this.#link.notices.warn(
           `the running jobs of queue '${this.#queue}' can run again, because their lease is not renewed: ${error.message}`,
@@ -147,46 +189,32 @@ export class Lease {
         await this.#link.pause(RENEW_EVERY_MS);
       } else await this.#link.pause(RETRY_AFTER_MS);
     }
-    if (this.#unconfirmed.some(one => 'settled' in one && one.settled.how === 'ack' && !sent.has(one))) {
-      const text = `a job of queue '${this.#queue}' may have ended after this worker lost it, so it can run again`;
-      this.#link.notices.error(new WarrenError('WARNING', text));
+    return undefined;
+  }
+
+  /** Watches the times of the lease and of its jobs. */
+  #check(): void {
+    if (this.#state === 'ended') return;
+    if (this.#state === 'kept' && !this.isSure) {
+      this.#state = 'doubted';
+      for (const job of this.#jobs) job.doubt();
     }
-    this.end();
+    if (this.timeoutMs > 0) this.#failOverdueJobs();
+    BACKGROUND.after(CHECK_EVERY_MS, () => this.#check());
   }
 
-  /** Begins no further renewal. */
-  end(): void {
-    this.#isOver = true;
-    this.onEnd();
-    this.#cancelDoubt();
-    this.#cancelTimeout();
-    this.giveUp();
-    for (const report of this.#unconfirmed) if ('value' in report) report.reject(lostMessage());
+  #failOverdueJobs(): void {
+    const limitMs = performance.now() - this.timeoutMs;
+    const overdue = [...this.#jobs].filter(job => job.sinceMs <= limitMs && !job.isWaiting);
+    if (overdue.length === 0) return;
+    const reason = `a delivery was not settled for ${this.timeoutMs} ms`;
+    this.giveUp(reason, { how: 'retry', pauseMs: 0, reason }, overdue);
+    this.#link.notices.error(new WarrenError('ACKNOWLEDGEMENT_TIMEOUT', `queue '${this.#queue}': ${reason}`));
   }
 
-  #doubtAfter(delayMs: number): void {
-    this.#cancelDoubt();
-    this.#cancelDoubt = BACKGROUND.after(Math.max(0, delayMs), () => {
-      this.#isInDoubt = true;
-      for (const number of this.#receipts.keys()) this.#signals.lose(number);
-    });
-  }
-
-  #restartTimeout(leftMs = this.timeoutMs): void {
-    this.#cancelTimeout();
-    if (leftMs === 0) return;
-    this.#cancelTimeout = BACKGROUND.after(Math.min(leftMs, DELAY_MAX_MS), () => {
-      if (leftMs > DELAY_MAX_MS) return this.#restartTimeout(leftMs - DELAY_MAX_MS);
-      if (this.#receipts.size === 0) return;
-      const reason = `a delivery was not settled for ${this.timeoutMs} ms`;
-      this.giveUp({ how: 'retry', pauseMs: 0, reason });
-      this.#link.notices.error(new WarrenError('ACKNOWLEDGEMENT_TIMEOUT', `queue '${this.#queue}': ${reason}`));
-    });
-  }
-
-  #rest(): Promise<void> {
+  #rest(delayMs: number): Promise<void> {
     return new Promise(resolve => {
-      const cancel = this.#link.after(RENEW_EVERY_MS, resolve);
+      const cancel = this.#link.after(Math.max(0, delayMs), resolve);
       this.#wake = () => {
         cancel();
         resolve();
@@ -195,7 +223,7 @@ export class Lease {
   }
 
   /** Sends the oldest reports that fit into a request. */
-  async #renew(): Promise<WarrenError | undefined> {
+  async #renew(sentMs: number): Promise<WarrenError | undefined> {
     const reports = this.#nextReports();
     const saving = reports.filter(one => 'value' in one);
     const settles = new Settlements();
@@ -207,10 +235,13 @@ export class Lease {
       progresses: saving.map(({ receipt, value }) => ({ ...value, number: BigInt(receipt) })),
       settles: settles.take(),
     };
-    const sentMs = performance.now();
     const answer = await this.#link.call('renewLease', request).then(succeeded, failed<WarrenError>);
     if (!answer.ok) return answer.error;
-    this.#doubtAfter(sentMs + SURE_AFTER_RENEWAL_MS - performance.now());
+    this.#sureUntilMs = sentMs + SURE_MS.long;
+    if (this.#state === 'doubted' && this.isSure) {
+      this.#state = 'kept';
+      for (const job of this.#jobs) job.renewed();
+    }
     this.confirmed(reports.length);
     for (const [i, { resolve, reject }] of saving.entries())
       answer.value.stored[i] ? resolve() : reject(refusedProgress());

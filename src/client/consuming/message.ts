@@ -2,17 +2,15 @@ import type { Delivery } from '../../gen/warren/v1/broker_pb.ts';
 import type { Message as WireMessage } from '../../gen/warren/v1/message_pb.ts';
 import { droppedResult, oversizedResult } from '../../message/dropped-result.ts';
 import { RUN_HEADER } from '../../message/job-way.ts';
-import { PROGRESS, Progress, type SaveText } from '../job-state/progress.ts';
+import { PROGRESS, Progress } from '../job-state/progress.ts';
 import { nullForNaN } from '../values/bodies.ts';
 import { reasonOf } from '../values/causes.ts';
 import { anything, between, type Checks, callback, checked, flag, text, type Warn } from '../values/checks.ts';
 import { invalid, messageOf, WarrenError } from '../values/errors.ts';
 import { fromFields, type Value } from '../values/fields.ts';
 import { type Body, delay, messageWith } from '../values/outgoing.ts';
+import type { Hold } from './hold.ts';
 import type { Settled } from './settlements.ts';
-
-/** Settles a delivery. Returns false if it was settled before, or if its connection has broken, so that the message is delivered again. */
-export type Settle = (settled: Settled) => boolean;
 
 /** The reason of a failure. */
 export interface Failure {
@@ -37,13 +35,9 @@ const SAVE = { percent: between(0, 100) };
 /** A delivered message. It belongs to this consumer until it is settled. */
 export class Message {
   readonly #message: WireMessage;
-  readonly #settleDelivery: Settle;
-  readonly #cancellation: (messageId: string | undefined) => AbortSignal;
-  readonly #saveProgress: SaveText;
+  readonly #hold: Hold;
   readonly #warn: Warn;
   #progress: Progress | undefined;
-  #isSettled = false;
-  #signal: AbortSignal | undefined;
   /** Whether the message may have been delivered before. */
   readonly redelivered: boolean;
   /** The number of earlier deliveries that failed. */
@@ -51,18 +45,10 @@ export class Message {
   /** The position of the message in its stream; undefined in queues. */
   readonly offset: number | undefined;
 
-  constructor(
-    { message, redelivered, deliveryCount, streamOffset }: Delivery,
-    settle: Settle,
-    cancellation: (messageId: string | undefined) => AbortSignal,
-    saveProgress: SaveText,
-    warn: Warn,
-  ) {
+  constructor({ message, redelivered, deliveryCount, streamOffset }: Delivery, hold: Hold, warn: Warn) {
     this.#warn = warn;
-    this.#saveProgress = saveProgress;
     this.#message = message!;
-    this.#settleDelivery = settle;
-    this.#cancellation = cancellation;
+    this.#hold = hold;
     this.redelivered = redelivered;
     this.failures = deliveryCount;
     this.offset = streamOffset === undefined ? undefined : Number(streamOffset);
@@ -71,6 +57,11 @@ export class Message {
   /** For workers, which report a dropped result with its job. Applications have only the type of this class. */
   static settle(message: Message, settled: Settled): boolean {
     return message.#settle(settled);
+  }
+
+  /** For workers. */
+  static hold(message: Message): Hold {
+    return message.#hold;
   }
 
   /** For workers: a step that another attempt would repeat. */
@@ -123,8 +114,7 @@ export class Message {
   }
 
   #settle(settled: Settled): boolean {
-    this.#isSettled = true;
-    return this.#settleDelivery(settled);
+    return this.#hold.holder.settle(this.#hold, settled);
   }
 
   #checkInQueue(call: string): void {
@@ -150,10 +140,16 @@ export class Message {
   /**
    * Runs a part of the job once: if an earlier attempt has completed this step, returns its result. A step that was interrupted is run again, so
    * what it does must be repeatable: `stepKey` is an idempotency key for it. Throws a `PermanentError` if the earlier result was dropped,
-   * or if the job has no room for another step.
+   * or if the job has no room for another step. No step begins after the message was settled or lost.
    */
   async step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result> {
-    return this.#progressed.step(text('the name of a step', name), callback<typeof run>('run', run));
+    const [given, begin] = [text('the name of a step', name), callback<typeof run>('run', run)];
+    return this.#progressed.step(given, async () => {
+      // Another attempt may be running this step. Only the queue knows, and it accepts progress only from the job's holder.
+      while (!this.#hold.isOver && !this.#hold.holder.isSure()) await this.#progressed.write(undefined);
+      this.#hold.throwIfOver();
+      return begin();
+    });
   }
 
   /** A text that is the same in all attempts of this step. The message must have an id. */
@@ -173,11 +169,11 @@ export class Message {
   /** A refusal ends the attempt only if the consumer no longer has the message. */
   async #store(progress: string, percent: number | undefined): Promise<boolean> {
     try {
-      await this.#saveProgress(progress, percent);
+      await this.#hold.save(progress, percent);
       return true;
     } catch (error) {
       const isRefused = (error as WarrenError).code === 'REJECTED' && this.offset === undefined;
-      if (!isRefused || this.#isSettled || this.signal.aborted) throw error;
+      if (!isRefused || this.#hold.isOver) throw error;
       return false;
     }
   }
@@ -186,8 +182,7 @@ export class Message {
    * Aborted within seconds when the message was cancelled in a queue with `track`, or is delivered again because the connection has broken.
    */
   get signal(): AbortSignal {
-    this.#signal ??= this.#cancellation(this.messageId ?? this.correlationId);
-    return this.#signal;
+    return this.#hold.signal(this.messageId ?? this.correlationId);
   }
 
   get exchange(): string {

@@ -69,11 +69,8 @@ export class UnsavedProgress {
   }
 }
 
-/** `percent`: undefined keeps the last one. */
-export type SaveText = (text: string, percent: number | undefined) => Promise<void>;
-
-/** Saves the text. Returns false if the broker has no room for it. */
-type Store = (...given: Parameters<SaveText>) => Promise<boolean>;
+/** Saves the text. `percent`: undefined keeps the last one. Returns false if the broker has no room for it. */
+type Store = (text: string, percent: number | undefined) => Promise<boolean>;
 
 /** A value, and its JSON at the time when it was given, because the application may change it later. */
 interface Kept {
@@ -137,7 +134,7 @@ export class Progress {
     } catch (error) {
       this.#warn(`saveProgress keeps the earlier value: ${messageOf(error)}`);
     }
-    return this.#write(percent);
+    return this.write(percent);
   }
 
   async step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result> {
@@ -155,7 +152,7 @@ export class Progress {
     }
     // JSON has no undefined.
     this.#steps.set(name, this.#resultOf(name, result ?? null));
-    await this.#write(undefined, name);
+    await this.write(undefined, name);
     return result;
   }
 
@@ -188,7 +185,8 @@ export class Progress {
     return Buffer.byteLength(textOf(progress, new Map([...reserved, ...this.#steps, ...added]))) <= NOTES_BYTES_MAX;
   }
 
-  async #write(percent: number | undefined, step?: string): Promise<void> {
+  /** Saves the present state. */
+  async write(percent: number | undefined, step?: string): Promise<void> {
     const isStored = await this.#store(textOf(this.#progress, this.#steps), percent);
     this.unsavedStep = isStored ? undefined : (this.unsavedStep ?? step);
     if (!isStored) this.#warn(refusedProgress().message);

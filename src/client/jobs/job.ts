@@ -21,7 +21,7 @@ export interface Job {
   readonly progress: unknown;
   /** Saves how far the job has come, for the next attempt and for `status`. Operators see `percent`, from 0 to 100. */
   saveProgress(progress: unknown, options?: { readonly percent?: number }): Promise<void>;
-  /** Runs a part of the job, unless an earlier attempt has completed it. Returns its result, which is saved as JSON if it fits. */
+  /** Runs a part of the job, unless an earlier attempt has completed it. Returns its result, which is saved as JSON if it fits. Throws if this attempt is over. */
   step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result>;
 }
 
@@ -45,8 +45,6 @@ markClass(RetryError, 'RetryError');
 export class Attempt implements Job {
   readonly #message: Message;
   readonly #idHeader: string | undefined;
-  /** Most handlers never ask for their signal, which costs a watch. */
-  #controller: AbortController | undefined;
 
   constructor(message: Message, idHeader: string | undefined) {
     this.#idHeader = idHeader;
@@ -68,12 +66,7 @@ export class Attempt implements Job {
   }
 
   get signal(): AbortSignal {
-    if (this.#controller !== undefined) return this.#controller.signal;
-    this.#controller = new AbortController();
-    const { signal } = this.#message;
-    if (signal.aborted) this.abort(signal.reason);
-    else signal.addEventListener('abort', () => this.abort(signal.reason));
-    return this.#controller.signal;
+    return this.#message.signal;
   }
 
   get progress(): unknown {
@@ -83,9 +76,4 @@ export class Attempt implements Job {
   // `saveProgress` and `step` are bound, because handlers take the job apart: `(data, { step }) => ...`.
   readonly saveProgress: Job['saveProgress'] = (progress, options) => this.#message.saveProgress(progress, options);
   readonly step: Job['step'] = (name, run) => this.#message.step(name, run);
-
-  abort(reason: unknown): void {
-    this.#controller ??= new AbortController();
-    this.#controller.abort(reason);
-  }
 }

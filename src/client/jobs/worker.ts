@@ -2,6 +2,7 @@ import { types } from 'node:util';
 import { BACKGROUND, DELAY_MAX_MS } from '../../lib/clock.ts';
 import { printable } from '../../lib/printable.ts';
 import { type Consumer, DISPOSAL, STOP, type StopOptions } from '../consuming/consumer.ts';
+import type { Hold } from '../consuming/hold.ts';
 import { acknowledgement, Message, withoutResult } from '../consuming/message.ts';
 import type { Broker } from '../queues/broker.ts';
 import { reasonOf } from '../values/causes.ts';
@@ -15,7 +16,7 @@ import { Attempt, type Job, RetryError } from './job.ts';
 export interface WorkOptions {
   /** The maximum number of jobs that this worker runs at a time. Default: 1. */
   readonly concurrency?: number;
-  /** After this time, at most a day, `job.signal` is aborted. Five seconds later, the attempt fails. Default: no limit. */
+  /** After this time, at most a day, `job.signal` is aborted. Five seconds later, the attempt fails. The time in which `step` and `saveProgress` wait for the broker does not count. Default: no limit. */
   readonly timeoutMs?: number;
   /** Returns true for an error after which no retry can help. The job is then dead-lettered at once. */
   readonly isPermanent?: (error: unknown) => boolean;
@@ -24,6 +25,8 @@ export interface WorkOptions {
 const CONCURRENCY_MAX = 65_535;
 /** The time in which a handler must end after its timeout. */
 const GRACE_MS = 5_000;
+/** The interval at which a timeout looks whether a save still waits. */
+const WAIT_STEP_MS = 20;
 
 export const WORK: Checks<WorkOptions> = {
   concurrency: whole(1, CONCURRENCY_MAX),
@@ -80,7 +83,9 @@ export class Worker {
     const { otel } = this.#broker;
     for await (const message of this.#messages) {
       const job = new Attempt(message, this.#options.idHeader);
-      const run = (): Promise<unknown> => this.#withinTime(job, this.#run(message, job));
+      const hold = Message.hold(message);
+      hold.onAbort = reason => this.#report('WARNING', job, `is aborted, because ${reason.message}`, reason);
+      const run = (): Promise<unknown> => this.#withinTime(job, hold, this.#run(message, job));
       const running = otel
         ? inSpan(otel, 'process', { queue: this.#queue, id: job.id, headers: message.headers }, run)
         : run();
@@ -101,15 +106,15 @@ export class Worker {
     return this.#handle(data, job);
   }
 
-  #withinTime(job: Attempt, running: Promise<unknown>): Promise<unknown> {
+  #withinTime(job: Job, hold: Hold, running: Promise<unknown>): Promise<unknown> {
     const { timeoutMs } = this.#options;
     if (timeoutMs === undefined) return running;
     return new Promise((resolve, reject) => {
       let late: WarrenError | undefined;
-      let cancel = BACKGROUND.after(timeoutMs, () => {
+      let cancel = afterOwnTime(hold, timeoutMs, () => {
         late = new WarrenError('TIMEOUT', `timeout after ${timeoutMs} ms`);
-        job.abort(late);
-        cancel = BACKGROUND.after(GRACE_MS, () => {
+        hold.abort(late);
+        cancel = afterOwnTime(hold, GRACE_MS, () => {
           this.#report('TIMEOUT', job, 'ignores its signal: the handler is abandoned, and may overlap its retry');
           reject(late);
         });
@@ -127,9 +132,19 @@ export class Worker {
       ArrayBuffer.isView(result) || types.isAnyArrayBuffer(result)
         ? withoutResult('a job returns JSON, so encode bytes as a string')
         : acknowledgement(result, this.#broker.link.notices.warn);
-    const isHeld = Message.settle(message, settled);
+    const { state, knownReason } = Message.hold(message);
+    if (!Message.settle(message, settled)) {
+      const when = state === 'aborted' ? 'its signal was aborted' : 'this worker lost it';
+      this.#report('WARNING', job, `has ended after ${when}, so it can run again`);
+      return;
+    }
     if (settled.reason !== '') this.#report('WARNING', job, `is done, but ${settled.reason}`);
-    if (!isHeld) this.#report('WARNING', job, 'has ended after this worker lost it, so it can run again');
+    if (knownReason !== undefined)
+      this.#report(
+        'WARNING',
+        job,
+        `may be incomplete: its handler has returned after an abort (${knownReason.message})`,
+      );
   }
 
   #failed(message: Message, job: Job, thrown: unknown): void {
@@ -161,4 +176,17 @@ export class Worker {
     const job = id === undefined ? 'a job' : `job '${printable(id)}'`;
     this.#broker.link.notices.error(new WarrenError(code, `${job} of queue '${this.#queue}' ${text}`, { cause }));
   }
+}
+
+/** Calls `then` when the handler has had this time, without its waits for the broker. The returned function cancels the call. */
+function afterOwnTime(hold: Hold, delayMs: number, then: () => void): () => void {
+  const ownMs = (): number => performance.now() - hold.waitedMs;
+  const endMs = ownMs() + delayMs;
+  const check = (): void => {
+    const leftMs = endMs - ownMs();
+    if (leftMs < 1) then();
+    else cancel = BACKGROUND.after(hold.isWaiting ? Math.max(leftMs, WAIT_STEP_MS) : leftMs, check);
+  };
+  let cancel = BACKGROUND.after(delayMs, check);
+  return () => cancel();
 }

@@ -17,12 +17,14 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { Health, HealthCheckResponse_ServingStatus as Serving } from '../../gen/grpc/health/v1/health_pb.ts';
+import { HEARTBEATS } from '../../grpc-wire/heartbeats.ts';
 import { grpcMethod, METHODS } from '../../grpc-wire/service-methods.ts';
 import { BACKGROUND } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { errorInfoOf, isPassing, toWarrenError, WarrenError } from '../values/errors.ts';
 import { type DialOptions, dial, dialFailure } from './dial.ts';
 import { afterRunning, Blocks, detached } from './event-loop.ts';
+import { exchangeHeartbeats, knowsHeartbeats } from './heartbeats.ts';
 import type { Route } from './routes.ts';
 
 export type Input<Method extends DescMethod> = MessageInitShape<Method['input']>;
@@ -43,6 +45,9 @@ const SILENCE_STEP_MS = 500;
  * (RFC 9113, 6.5.2). The others are for requests.
  */
 const STREAMS_MAX = 90;
+
+/** More than the framing of a response by gRPC, HTTP/2 and TLS. */
+const FRAMING_BYTES = 200;
 
 /** Ends a stream that has no open request. Traces show a cancelled call as failed, so only a late one is cancelled. */
 export function finish<Request, Response>(stream: ClientDuplexStream<Request, Response>): void {
@@ -81,11 +86,16 @@ export class Connection {
   #calls = 0;
   #streams = 0;
   #silentMs = 0;
+  /** More than the bytes that were read for whole responses. */
+  #wholeBytes = 0;
+  /** Whether a node has answered that it knows heartbeats. */
+  #hasHeartbeats = false;
   #isRetired = false;
 
   constructor(route: Route, options: DialOptions, metadata: Metadata) {
     this.route = route;
-    this.#metadata = metadata;
+    this.#metadata = metadata.clone();
+    this.#metadata.set(HEARTBEATS, '1');
     this.#client = dial(route, options, {
       signal: this.#end.signal,
       opened: socket => {
@@ -178,11 +188,18 @@ export class Connection {
     this.#end.abort();
   }
 
-  open<Method extends DescMethod>(method: Method): Duplex<Method> {
+  /** `hasJobs`: see `HeartbeatOptions`. */
+  open<Method extends DescMethod>(method: Method, hasJobs?: () => boolean): Duplex<Method> {
     const { path, requestSerialize, responseDeserialize } = grpcMethod(method);
     const stream = detached(() =>
-      this.#client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, this.#metadata),
+      this.#client.makeBidiStreamRequest(path, requestSerialize, this.#counting(responseDeserialize), this.#metadata),
     );
+    exchangeHeartbeats(stream, {
+      empty: create<Method['input']>(method.input),
+      isAnswerDue: this.#hasHeartbeats,
+      partialBytes: () => this.#bytesRead - this.#wholeBytes,
+      hasJobs,
+    });
     // grpc-js still opens a call that is cancelled in its first turn, and never ends it.
     const cancel = stream.cancel.bind(stream);
     stream.cancel = () => void setImmediate(cancel);
@@ -192,6 +209,13 @@ export class Connection {
       this.#streams--;
       this.#callEnded();
     });
+  }
+
+  #counting<Response>(deserialize: (bytes: Buffer) => Response): typeof deserialize {
+    return bytes => {
+      this.#wholeBytes += 2 * bytes.length + FRAMING_BYTES;
+      return deserialize(bytes);
+    };
   }
 
   /** Sends one request, and returns all of its responses. */
@@ -214,7 +238,7 @@ export class Connection {
     const call = this.#client.makeServerStreamRequest(
       path,
       requestSerialize,
-      responseDeserialize,
+      this.#counting(responseDeserialize),
       message,
       this.#metadata,
       options,
@@ -224,6 +248,9 @@ export class Connection {
     return new Promise(resolve => {
       call
         .on('status', afterRunning(BACKGROUND, CALL_TIMEOUT_MS, late))
+        .on('metadata', metadata => {
+          this.#hasHeartbeats ||= knowsHeartbeats(metadata);
+        })
         .on('data', response => responses.push(response))
         .on('error', error => resolve(failed(error as ServiceError)))
         .on('end', () => resolve(succeeded(responses)));

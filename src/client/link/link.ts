@@ -145,10 +145,11 @@ export class Link {
 
   async open<Name extends StreamName>(
     name: Name,
+    hasJobs?: () => boolean,
   ): Promise<{ readonly connection: Connection; readonly stream: Stream<Name> }> {
     for (;;) {
       const connection = await this.connection();
-      if (!connection.isRetired) return { connection, stream: connection.open<Methods[Name]>(METHODS[name]) };
+      if (!connection.isRetired) return { connection, stream: connection.open<Methods[Name]>(METHODS[name], hasJobs) };
     }
   }
 

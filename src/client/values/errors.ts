@@ -29,7 +29,7 @@ export type ErrorCode =
   | 'UNROUTABLE'
   /** A queue has refused the message, for example because it is full. */
   | 'REJECTED'
-  /** A message was not settled in time. All messages of the consumer return to the queue. */
+  /** A message was not settled in time. All messages of a consumer return to the queue; a worker keeps its other jobs. */
   | 'ACKNOWLEDGEMENT_TIMEOUT'
   /** The wait for a confirm has ended. The message may be in its queue. */
   | 'UNCONFIRMED'
@@ -100,9 +100,8 @@ export function messageOf(thrown: unknown): string {
 export const closed = (): WarrenError => new WarrenError('CLOSED', 'the client is closed');
 export const notSent = (): WarrenError => new WarrenError('ABORTED', 'given up before it was sent');
 
-/** The stream of the consumer has ended: the connection has broken, or the program has stopped the consumer. */
-export const lostMessage = (): WarrenError =>
-  new WarrenError('CANCELLED', 'the consumer has ended or lost its connection: the message is delivered again');
+export const lostMessage = (cause = 'the consumer has ended or lost its connection'): WarrenError =>
+  new WarrenError('CANCELLED', `${cause}: the message is delivered again`);
 
 /** Errors of a node or of the connection: the request is repeated on another node. */
 const PASSING: ReadonlySet<status> = new Set([

@@ -66,6 +66,8 @@ const WIDE_WINDOW_BYTES = SMALL_BYTES;
 /** A connection is widened once, because Node.js ends it when more than ten of its settings are unacknowledged. */
 const WIDENED = new WeakSet<Http2Session>();
 
+const HEARTBEAT = Symbol('heartbeat');
+
 /** The part of a call of grpc-js that reading needs. */
 export interface ReadCall {
   getPath(): string;
@@ -88,6 +90,8 @@ export class CallRequests<Request> {
   readonly #input = new InputBuffer();
   #state: 'open' | 'ended' | 'told-of-end' | 'cancelled' | 'stopped' = 'open';
   #isReading = false;
+  #hasHeartbeats = false;
+  #hasReceived = false;
   /** The next request, or the one that the receiver has not handled yet. */
   #unfinished = this.#input.unfinished;
   #isBegun = false;
@@ -134,6 +138,18 @@ export class CallRequests<Request> {
     return this.#isBegun;
   }
 
+  /** From now on, empty requests are not passed on. */
+  acceptHeartbeats(): void {
+    this.#hasHeartbeats = true;
+  }
+
+  /** Whether bytes have arrived since the last call, or none could: the stream is not read, or the client has ended its side. */
+  takeSignOfLife(): boolean {
+    const hasReceived = this.#hasReceived;
+    this.#hasReceived = false;
+    return hasReceived || this.#state !== 'open' || this.#stream.isPaused();
+  }
+
   /** Passes on requests as long as the receiver takes them. */
   goOn(): void {
     if (this.#isReading) return;
@@ -144,6 +160,7 @@ export class CallRequests<Request> {
       this.#isBegun = false;
       const request = this.#next();
       if (request === undefined) break;
+      if (request === HEARTBEAT) continue;
       this.#isBegun = uploads?.hasBegun(this.#uploader) === true;
       this.#receiver.take(request);
     }
@@ -181,6 +198,7 @@ export class CallRequests<Request> {
   }
 
   readonly #received = (chunk: Uint8Array): void => {
+    this.#hasReceived = true;
     this.#input.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.byteLength));
     this.goOn();
   };
@@ -241,7 +259,7 @@ export class CallRequests<Request> {
     return true;
   }
 
-  #next(): Request | undefined {
+  #next(): Request | typeof HEARTBEAT | undefined {
     if (this.#plainBytes > 0 && !this.#hasRoomFor(this.#plainBytes)) return undefined;
     const { bytes, start, end } = this.#input;
     if (end - start < PREFIX_BYTES) return undefined;
@@ -265,6 +283,10 @@ export class CallRequests<Request> {
       plain = unzipped(content, requestBytesMax);
     }
     if (plain === 'too-large') return this.#tooLarge('decompressed');
+    if (plain?.length === 0 && this.#hasHeartbeats) {
+      this.#input.takeTo(requestEnd);
+      return HEARTBEAT;
+    }
     const request = plain === undefined ? this.#undecodable(undefined) : this.#decoded(plain, plain !== content);
     if (request !== undefined) this.#input.takeTo(requestEnd);
     return request;

@@ -27,9 +27,12 @@ export async function startCutProxy(port: number) {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     cut,
     accepted: () => accepted,
-    /** The present connections stay open, but pass nothing on. */
-    freeze(): void {
-      for (const socket of sockets) socket.unpipe().resume();
+    /** The present connections stay open, but pass nothing on. `isDead`: not even a close. */
+    freeze(isDead = false): void {
+      for (const socket of sockets) {
+        socket.unpipe().resume();
+        if (isDead) socket.removeAllListeners('close');
+      }
     },
     /** Refuses further connections. The present ones stay. */
     stopListening: (): void => void server.close(),

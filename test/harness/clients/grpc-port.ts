@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect } from 'vitest';
 import type { Delivery, PublishStatus } from '../../../src/gen/warren/v1/broker_pb.ts';
 import { utf8Decode, utf8Encode } from '../../../src/lib/bytes.ts';
-import { SystemClock } from '../../../src/lib/clock.ts';
+import { type Clock, SystemClock } from '../../../src/lib/clock.ts';
 import { GrpcServer } from '../../../src/protocols/grpc/grpc-server.ts';
 import type { UploadBudget } from '../../../src/protocols/socket/upload-budget.ts';
 import { MemoryBroker } from '../broker/memory-broker.ts';
@@ -19,9 +19,11 @@ export class GrpcPort {
   server!: GrpcServer;
   port!: number;
   readonly clients: GrpcTestClient[] = [];
+  readonly #clock: Clock;
   readonly #uploads: UploadBudget | undefined;
 
-  constructor(uploads?: UploadBudget) {
+  constructor(uploads?: UploadBudget, clock: Clock = new SystemClock()) {
+    this.#clock = clock;
     this.#uploads = uploads;
     beforeEach(() => this.start());
     afterEach(async () => {
@@ -37,7 +39,7 @@ export class GrpcPort {
       {},
       {
         broker,
-        clock: new SystemClock(),
+        clock: this.#clock,
         logger,
         propertyCodec,
         room,

@@ -1,5 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
+import { Hold, type Holder } from '../../../src/client/consuming/hold.ts';
 import { Message } from '../../../src/client/consuming/message.ts';
 import { type Settled, Settlements } from '../../../src/client/consuming/settlements.ts';
 import { DeliverySchema } from '../../../src/gen/warren/v1/broker_pb.ts';
@@ -15,17 +16,12 @@ describe('a message', () => {
       message => message.ack(),
     ];
     refusals.forEach((refuse, position) => {
-      const settle = (settled: Settled): boolean => {
-        settlements.add(position + 1, settled);
+      const settle = (hold: Hold, settled: Settled): boolean => {
+        settlements.add(hold.number, settled);
         return true;
       };
-      const message = new Message(
-        create(DeliverySchema, { message: {} }),
-        settle,
-        () => new AbortController().signal,
-        async () => {},
-        () => {},
-      );
+      const delivery = create(DeliverySchema, { message: {}, number: BigInt(position + 1) });
+      const message = new Message(delivery, new Hold({ settle } as Holder, delivery, 0), () => {});
       refuse(message);
     });
     const settled = settlements.take().map(({ first, last, reason, pauseMs }) => [first, last, reason, pauseMs]);

@@ -1,0 +1,63 @@
+import { type ClientDuplexStream, Metadata, status } from '@grpc/grpc-js';
+import { HEARTBEAT_MS, HEARTBEATS } from '../../grpc-wire/heartbeats.ts';
+import { BACKGROUND } from '../../lib/clock.ts';
+
+const SILENCE_MAX_MS = 4 * HEARTBEAT_MS;
+/** A blocked event loop counts as one step. */
+const STEP_MS = 1_000;
+/** With this number of bytes in a step, a large response is arriving, behind which the heartbeats wait. */
+const ARRIVING_BYTES = 4_096;
+
+export interface HeartbeatOptions<Request> {
+  readonly empty: Request;
+  /** Whether the node must answer the start of the stream. Nodes before 1.0.0 may send nothing. */
+  readonly isAnswerDue: boolean;
+  /** A number that grows with the bytes of responses that have not arrived whole. */
+  readonly partialBytes: () => number;
+  /** Whether the stream has running jobs with a lease. Nodes of 0.8.0 send heartbeats only then. */
+  readonly hasJobs: (() => boolean) | undefined;
+}
+
+/**
+ * Sends heartbeats, and lets the stream emit an error when those of its node stop. The connection cannot notice that behind an HTTP/2 proxy,
+ * which passes health checks to other nodes. A silent stream is cancelled, unless it has jobs: a node that is only slow would take that for
+ * the end of the worker.
+ */
+export function exchangeHeartbeats<Request, Response>(
+  stream: ClientDuplexStream<Request, Response>,
+  { empty, isAnswerDue, partialBytes, hasJobs }: HeartbeatOptions<Request>,
+): void {
+  let node: 'unknown' | 'with heartbeats' | 'without' = 'unknown';
+  let [ageMs, silentMs, bytes] = [0, 0, partialBytes()];
+  const step = (): void => {
+    const earlierBytes = bytes;
+    const isAtStake = hasJobs?.() === true;
+    bytes = partialBytes();
+    ageMs += STEP_MS;
+    if (!isAtStake && (node === 'unknown' ? !isAnswerDue : node === 'without')) silentMs = 0;
+    else if (isAtStake || bytes - earlierBytes < ARRIVING_BYTES) silentMs += STEP_MS;
+    if (silentMs >= SILENCE_MAX_MS) {
+      stream.emit('error', silence());
+      if (!isAtStake) stream.cancel();
+      return;
+    }
+    const isDue = node === 'with heartbeats' && ageMs % HEARTBEAT_MS === 0;
+    if (isDue && stream.writable && stream.writableLength === 0) stream.write(empty);
+    cancel = BACKGROUND.after(STEP_MS, step);
+  };
+  let cancel = BACKGROUND.after(STEP_MS, step);
+  stream.once('status', () => cancel());
+  stream.once('metadata', metadata => {
+    node = knowsHeartbeats(metadata) ? 'with heartbeats' : 'without';
+  });
+  stream.on('data', () => {
+    silentMs = 0;
+  });
+}
+
+export const knowsHeartbeats = (metadata: Metadata): boolean => metadata.get(HEARTBEATS).length > 0;
+
+function silence(): Error {
+  const details = `no heartbeat for ${SILENCE_MAX_MS} ms`;
+  return Object.assign(new Error(details), { code: status.UNAVAILABLE, details, metadata: new Metadata() });
+}
