@@ -1,4 +1,4 @@
-// Load hook of typescript.mjs: TypeScript in, JavaScript with an inline source map out. It runs in Node's loader thread.
+// The load hooks of typescript.mjs.
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,6 +10,14 @@ const CACHE = fileURLToPath(new URL('../node_modules/.cache/typescript', import.
 const REPLACED = JSON.parse(process.env.REPLACED_SOURCES ?? '{}');
 const hashOf = text => createHash('sha1').update(text).digest('hex');
 
+/** The synchronous hook, for a Node.js that reads TypeScript. */
+export function loadReplaced(url, context, nextLoad) {
+  const other = url.startsWith('file:') ? REPLACED[fileURLToPath(url)] : undefined;
+  if (other === undefined) return nextLoad(url, context);
+  return { format: 'module-typescript', shortCircuit: true, source: readFileSync(other, 'utf8') };
+}
+
+/** TypeScript in, JavaScript with an inline source map out. This hook runs in Node's loader thread. */
 export async function load(url, context, nextLoad) {
   // Vitest adds a query to the address of each test file.
   if (!url.startsWith('file:') || !new URL(url).pathname.endsWith('.ts')) return nextLoad(url, context);
