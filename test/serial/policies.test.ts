@@ -60,7 +60,7 @@ it('a live queue keeps a policy from the moment on that it is set, over the loss
   expect(await ready(channel, 'jobs')).toBe(3);
   await eventually('an unused queue to be cut', async () => {
     const counts = await administer('warren-1', async client => {
-      const rows: { readonly name: string; readonly ready?: bigint }[] = [];
+      const rows: { readonly name: string; readonly ready?: bigint | undefined }[] = [];
       for await (const { queues } of client.stream('listQueues', {})) rows.push(...queues);
       return rows.find(({ name }) => name === 'jobs.idle')?.ready;
     });
