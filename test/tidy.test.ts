@@ -254,6 +254,7 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
     'node:crypto',
     'node:events',
     'node:tls',
+    'node:module',
     'node:net',
     'node:buffer',
     'node:dns',

@@ -49,7 +49,11 @@ it('begins a second attempt before the first one has failed, and ends the first 
 it('can end a TCP connection that is not open yet', async () => {
   const [end, opened] = [new AbortController(), vi.fn()];
   const route = { address: 'localhost:1', endpoint: { host: '127.0.0.1', port } };
-  const channel = dial(route, { name: undefined, tls: undefined }, { signal: end.signal, opened, refused() {} });
+  const channel = dial(
+    route,
+    { name: undefined, tls: undefined },
+    { signal: end.signal, opened, refused() {}, unfit() {} },
+  );
   onTestFinished(() => channel.close());
   const socket = await new Promise<Socket>(resolve => {
     const begun = (event: unknown): void => resolve((event as { socket: Socket }).socket);

@@ -81,6 +81,7 @@ export class Connection {
   readonly #end = new AbortController();
   #sockets: Socket[] = [];
   #tlsCode: string | undefined;
+  #unfit: WarrenError | undefined;
   #lost: ((reason?: string) => void) | undefined;
   /** The open calls, without those that only check the node. */
   #calls = 0;
@@ -105,6 +106,10 @@ export class Connection {
       },
       refused: ({ code }) => {
         this.#tlsCode = code;
+      },
+      unfit: error => {
+        this.#unfit = error;
+        this.destroy();
       },
     });
   }
@@ -157,7 +162,7 @@ export class Connection {
     if (refusal === undefined) return undefined;
     const hasAnswered = this.#isReady || refusal.code !== 'UNAVAILABLE';
     this.destroy();
-    if (hasAnswered) return refusal;
+    if (hasAnswered || this.#unfit) return this.#unfit ?? refusal;
     return new WarrenError(
       'UNAVAILABLE',
       dialFailure(this.route, timeout ?? refusal.message, this.#sockets.length > 0, this.#tlsCode),

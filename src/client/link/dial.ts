@@ -1,7 +1,9 @@
+import { createRequire } from 'node:module';
 import { isIP, type Socket } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { type ChannelCredentials, type ChannelOptions, Client, credentials, experimental } from '@grpc/grpc-js';
-import { invalid, messageOf } from '../values/errors.ts';
+import { attempt } from '../../lib/attempt.ts';
+import { invalid, messageOf, WarrenError } from '../values/errors.ts';
 import type { Route } from './routes.ts';
 
 /** The certificates of a connection with TLS. */
@@ -26,6 +28,8 @@ interface SocketWatcher {
   readonly opened: (socket: Socket) => void;
   /** Receives the error of a TLS handshake. */
   readonly refused: (error: NodeJS.ErrnoException) => void;
+  /** The installed grpc-js cannot open the channel. */
+  readonly unfit: (error: WarrenError) => void;
   /** Ends the connections that are not open yet. */
   readonly signal: AbortSignal;
 }
@@ -48,9 +52,18 @@ function credentialsOf(tls: TlsOptions | undefined): ChannelCredentials {
   }
 }
 
+/** This file uses private parts of grpc-js, which differ between its releases. An application can override the version of the package. */
+function unfitLibrary(cause?: unknown): WarrenError {
+  const manifest = attempt(() => createRequire(import.meta.url)('@grpc/grpc-js/package.json') as { version: string });
+  const name = `@grpc/grpc-js ${manifest?.version ?? 'in this bundle'}`;
+  const text = `the client does not work with ${name}: remove the override, so that it gets the version that it depends on`;
+  return new WarrenError('INVALID', text, { cause });
+}
+
 /** grpc-js shows its sockets only to the credentials, which secure them. */
 function showingSockets(secured: ChannelCredentials, watcher: SocketWatcher): ChannelCredentials {
   const { _createSecureConnector: createConnector } = secured;
+  if (createConnector === undefined) throw unfitLibrary();
   secured._createSecureConnector = (...request) => {
     const connector = createConnector.apply(secured, request);
     const { connect, connectionOptions: tls } = connector as typeof connector & {
@@ -71,7 +84,7 @@ function showingSockets(secured: ChannelCredentials, watcher: SocketWatcher): Ch
   return secured;
 }
 
-/** The scheme of targets whose endpoint is known, and the channel option with that endpoint. */
+/** The scheme of targets whose endpoint is known, and the channel option with that endpoint and the watcher. */
 const ENDPOINT = 'warren-endpoint';
 
 /** grpc-js never ends a TCP connect. It passes the answer of a resolver to `net.connect`, so that answer can carry a signal. */
@@ -80,7 +93,15 @@ class EndpointResolver implements experimental.Resolver {
   #hasAnswered = false;
 
   constructor(_target: experimental.GrpcUri, listener: experimental.ResolverListener, options: ChannelOptions) {
-    this.#answer = () => listener({ ok: true, value: [{ addresses: [options[ENDPOINT]] }] }, {}, null, '');
+    const { endpoint, watcher } = options[ENDPOINT] as { endpoint: Route['endpoint']; watcher: SocketWatcher };
+    const address = { ...endpoint!, signal: watcher.signal };
+    this.#answer = () => {
+      try {
+        listener({ ok: true, value: [{ addresses: [address] }] }, {}, null, '');
+      } catch (error) {
+        watcher.unfit(unfitLibrary(error));
+      }
+    };
   }
 
   static getDefaultAuthority({ path }: experimental.GrpcUri): string {
@@ -104,7 +125,7 @@ experimental.registerResolver(ENDPOINT, EndpointResolver);
 export function dial({ address, endpoint, proxy }: Route, { tls, name }: DialOptions, watcher: SocketWatcher): Client {
   const serverName = tls?.serverName;
   return new Client(endpoint ? `${ENDPOINT}:${address}` : address, showingSockets(credentialsOf(tls), watcher), {
-    [ENDPOINT]: { ...endpoint, signal: watcher.signal },
+    [ENDPOINT]: { endpoint, watcher },
     'grpc.max_receive_message_length': RESPONSE_BYTES_MAX,
     'grpc-node.flow_control_window': RECEIVE_WINDOW_BYTES,
     'grpc.enable_channelz': 0,
