@@ -1,16 +1,21 @@
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { makeClientPackage } from './client-package.ts';
 import { COMPLETIONS, layOutDebianPackage } from './debian-package.ts';
+import {
+  ARCHIVE_HASHES,
+  componentOf,
+  findRuntimes,
+  type NodeRuntime,
+  OFFICIAL_SITE,
+  PROCESSORS,
+  type Processor,
+  sha256Of,
+} from './node-runtime.ts';
 import { makeWheel } from './python-wheel.ts';
 import { type Lock, publishedManifest, releasedPackages, shrinkwrap } from './release-contents.ts';
-
-/** The processors that there are archives and Debian packages for, by the names that npm and Debian have for them. */
-export const PROCESSORS = { x64: 'amd64', arm64: 'arm64' } as const;
-export type Processor = keyof typeof PROCESSORS;
 
 const ROOT = join(import.meta.dirname, '../..');
 
@@ -18,8 +23,16 @@ function run(directory: string, command: string, ...words: readonly string[]): s
   return execFileSync(command, words, { cwd: directory, encoding: 'utf8', maxBuffer: 2 ** 28 });
 }
 
+/** Standard output has only the checksums. */
+const say = (text: string): void => console.error(text);
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
+
+interface PackageOptions {
+  readonly processors?: readonly Processor[];
+  /** The archives or programs of Node.js that `--node` names. */
+  readonly named?: readonly string[] | undefined;
+}
 
 /**
  * Builds the program and packs it into `folder`: the npm packages, for each processor an archive and a Debian package that contain
@@ -27,41 +40,40 @@ const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
  */
 export function makePackages(
   folder: string,
-  processors: readonly Processor[] = Object.keys(PROCESSORS) as Processor[],
+  { processors = Object.keys(PROCESSORS) as Processor[], named = [] }: PackageOptions = {},
 ): string {
   const { version } = JSON.parse(read('package.json')) as { version: string };
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const work = mkdtempSync(join(tmpdir(), 'warren-packages-'));
-  const steps = 2 + 2 * processors.length;
-  let step = 0;
-  // Standard output has only the checksums.
-  const begin = (what: string): void => console.error(`[${++step}/${steps}] ${what}`);
   try {
-    begin('building the program and the npm packages');
+    say('building the program and the npm packages');
     const program = makeNpmPackage(folder, work, version);
     makeClientPackage(folder);
     addCompletions(program);
-    const node = nodeVersion();
-    for (const processor of processors) {
+    const mirror = process.env.NODEJS_ORG_MIRROR || OFFICIAL_SITE;
+    const sources = { named, mirror, hashes: ARCHIVE_HASHES, running: process.execPath, work, say };
+    const runtimes = findRuntimes(processors, sources);
+    for (const runtime of runtimes) {
+      const { processor } = runtime;
       const name = `warren-${version}-linux-${processor}`;
-      begin(`packing ${name}.tar.gz with Node.js ${node}`);
+      say(`packing ${name}.tar.gz with Node.js ${runtime.version}`);
       const installation = join(work, name);
       cpSync(program, installation, { recursive: true });
-      addNode(installation, work, processor, node);
+      addNode(installation, runtime);
       removeUnused(installation, processor);
       run(work, 'tar', '--owner=0', '--group=0', '--sort=name', '-czf', join(folder, `${name}.tar.gz`), name);
       const architecture = PROCESSORS[processor];
       const tree = join(work, `warren_${version}_${architecture}`);
-      begin(`packing ${basename(tree)}.deb`);
+      say(`packing ${basename(tree)}.deb`);
       layOutDebianPackage(tree, { installation, version, architecture });
       run(work, 'dpkg-deb', '--root-owner-group', '-Zgzip', '--build', tree, folder);
       rmSync(tree, { recursive: true });
     }
-    begin('writing the list of packages, the wheel and the checksums');
-    writeFileSync(join(folder, `warren-${version}.cdx.json`), json(packageList(node)));
+    say('writing the list of packages, the wheel and the checksums');
+    writeFileSync(join(folder, `warren-${version}.cdx.json`), json(packageList(runtimes)));
     const withoutWheel = makeWheel(folder);
-    if (withoutWheel !== undefined) console.error(withoutWheel);
+    if (withoutWheel !== undefined) say(withoutWheel);
     return writeChecksums(folder);
   } finally {
     rmSync(work, { recursive: true, force: true });
@@ -95,15 +107,10 @@ function addCompletions(program: string): void {
 
 const lock = (): Lock => JSON.parse(read('package-lock.json')) as Lock;
 
-/** The same as in the container image. */
-const nodeVersion = (): string => /^FROM node:([\d.]+)-/m.exec(read('Dockerfile'))![1]!;
-
-function addNode(installation: string, work: string, processor: Processor, version: string): void {
-  const [archive] = run(work, 'npm', 'pack', '--silent', `node-linux-${processor}@${version}`).trim().split('\n');
-  const directory = join(installation, 'node');
-  mkdirSync(directory);
-  run(work, 'tar', '-C', directory, '--strip-components=1', '-xzf', archive!, 'package/LICENSE');
-  run(work, 'tar', '-C', directory, '--strip-components=2', '-xzf', archive!, 'package/bin/node');
+function addNode(installation: string, { program, licence }: NodeRuntime): void {
+  cpSync(program, join(installation, 'node/node'));
+  if (licence === undefined) say(`The licence of ${program} was not found; add it before you pass the packages on.`);
+  else cpSync(licence, join(installation, 'node/LICENSE'));
 }
 
 /** Deletes types, source maps, and the key-value store's sources and its builds for other systems. */
@@ -122,21 +129,16 @@ function removeUnused(installation: string, processor: Processor): void {
   for (const path of unused) rmSync(path, { recursive: true, force: true });
 }
 
-function packageList(node: string): object {
+function packageList(runtimes: readonly NodeRuntime[]): object {
   const all = JSON.parse(run(ROOT, 'npm', 'sbom', '--sbom-format', 'cyclonedx'));
   const list = releasedPackages(all, lock(), read('dist/web/licences.txt'));
-  const purl = `pkg:generic/node@${node}`;
-  const runtime = { 'bom-ref': purl, type: 'platform', name: 'node', version: node, purl };
-  return { ...list, components: [...list.components, { ...runtime, licenses: [{ license: { id: 'MIT' } }] }] };
+  return { ...list, components: [...list.components, ...runtimes.map(componentOf)] };
 }
 
 function writeChecksums(folder: string): string {
   const sums = readdirSync(folder)
     .sort()
-    .map(file => {
-      const sum = createHash('sha256').update(readFileSync(join(folder, file)));
-      return `${sum.digest('hex')}  ${file}\n`;
-    })
+    .map(file => `${sha256Of(join(folder, file))}  ${file}\n`)
     .join('');
   writeFileSync(join(folder, 'SHA256SUMS'), sums);
   return sums;

@@ -29,7 +29,7 @@ if (values.packages === undefined || values.system === undefined) {
   process.on('exit', () => rmSync(packages, { recursive: true, force: true }));
   const system = await CleanSystem.make();
   process.on('exit', () => system.remove());
-  makePackages(packages, ['x64']);
+  makePackages(packages, { processors: ['x64'] });
   process.argv.push('--packages', packages, '--system', system.root);
 }
 enterNamespaces('--net', '--mount');

@@ -46,7 +46,7 @@ await runAcceptance('installations', async () => {
   const made = CleanSystem.make();
   try {
     progress('packing');
-    makePackages(files, ['x64']);
+    makePackages(files, { processors: ['x64'] });
     const system = await made;
     const attempt = (name: string, script: string): Criterion => {
       progress(name);

@@ -34,7 +34,7 @@ function run(command: string, cwd = directory): string {
 function install(): void {
   run(`micromamba create --yes --quiet --prefix ${tools} --channel conda-forge nodejs`);
   run(`npm install --global --prefix ${tools} --no-audit npm@latest`);
-  const build = `(await import('./scripts/packaging/make-packages.ts')).makePackages('${directory}/release', ['x64'])`;
+  const build = `(await import('./scripts/packaging/make-packages.ts')).makePackages('${directory}/release', { processors: [] })`;
   run(`node --import ./scripts/typescript.mjs --input-type=module --eval "${build}"`, ROOT);
   writeFileSync(join(directory, 'package.json'), '{}');
   writeFileSync(join(directory, 'app.mjs'), APPLICATION);
