@@ -60,7 +60,7 @@ interface Ended {
   readonly seconds: number;
 }
 
-/** Shows the output of a step when it has failed, and otherwise only Vitest's counts. */
+/** Shows the output of a step when it has failed, and otherwise only Vitest's counts and the warnings of Node.js. */
 function run({ name, command }: Step): Promise<Ended> {
   const beginMs = performance.now();
   return new Promise((resolve, reject) => {
@@ -72,7 +72,7 @@ function run({ name, command }: Step): Promise<Ended> {
       });
     child.once('error', reject);
     child.once('close', code => {
-      const counts = stripVTControlCharacters(output).match(/^ *(Test Files|Tests) .*\n/gm) ?? [];
+      const counts = stripVTControlCharacters(output).match(/^( *Test Files| *Tests|\(node:\d+\)) .*\n/gm) ?? [];
       process.stdout.write(code === 0 ? counts.join('') : output);
       resolve({ name, hasPassed: code === 0, seconds: Math.round((performance.now() - beginMs) / 1_000) });
     });

@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { satisfies } from 'semver';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const root = join(import.meta.dirname, '../..');
@@ -54,6 +55,25 @@ describe('the program', () => {
     expect(same.trim().split(',')).toEqual(Object.keys(await import(`../../src/client/${name}.ts`)));
   });
 
+  it.each([
+    ['credentials', 'delete Object.getPrototypeOf(grpc.credentials.createInsecure())._createSecureConnector'],
+    [
+      'resolvers',
+      // Before 1.14, the listener of a resolver was an object.
+      `const resolvers = require('@grpc/grpc-js/build/src/resolver');
+       const { createResolver } = resolvers;
+       resolvers.createResolver = (target, _listener, options) => createResolver(target, {}, options)`,
+    ],
+  ])('rejects `connect` and names the version if grpc-js has other %s', (_, change) => {
+    const program = `const grpc = require('@grpc/grpc-js'); ${change};
+      require('warren/client').connect('127.0.0.1:1').catch(error => console.log(error.code, error.message));`;
+    const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+    // The text has the installed version, so the dependency must be exact.
+    expect(execFileSync(process.execPath, ['--eval', program], { cwd: root, encoding: 'utf8' })).toContain(
+      `INVALID the client does not work with @grpc/grpc-js ${dependencies['@grpc/grpc-js']}:`,
+    );
+  });
+
   it('says in one sentence that Node.js is too old, or that it was not built', () => {
     const start = (program: string, ...options: string[]): { status: number | null; stderr: string } => {
       const { status, stderr } = spawnSync(process.execPath, [...options, program, 'server'], { encoding: 'utf8' });
@@ -70,17 +90,38 @@ describe('the program', () => {
       stderr: 'warren: it is not built yet; run npm install and npm run build in its directory\n',
     });
   });
+});
 
-  it('needs no package that wants a later Node.js than it promises', () => {
-    const lock = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
-      packages: Record<string, { dev?: boolean; engines?: { node?: string } }>;
-    };
-    /** Whether one of the ranges begins at 20 or below. */
-    const takes20 = (range: string): boolean =>
-      range.split('||').some(part => Number(/\d+/.exec(part)?.[0] ?? 0) <= 20);
-    const wrong = Object.entries(lock.packages)
-      .filter(([, { dev, engines }]) => !dev && !takes20(engines?.node ?? ''))
+describe('the versions of Node.js that the manual names', () => {
+  const read = (file: string): string => readFileSync(join(root, file), 'utf8');
+  const { packages } = JSON.parse(read('package-lock.json')) as {
+    packages: Record<string, { dev?: boolean; optional?: boolean; os?: string[]; engines?: { node?: string } }>;
+  };
+  /** The least versions in the line of a document that has these words. */
+  const versionsIn = (file: string, words: string): string[] =>
+    read(file)
+      .split('\n')
+      .find(line => line.includes(words))!
+      .match(/\b\d\d\.\d+\b/g)!
+      .map(version => `${version}.0`);
+  const [building, running] = ['| build Warren', '| run the built'].map(row =>
+    versionsIn('docs/operate/install.md', row),
+  );
+  /** npm leaves out an optional package that wants another Node.js, but the native parts of the build tools are needed. */
+  const unfit = (versions: readonly string[], withTools: boolean): string[] =>
+    Object.entries(packages)
+      .filter(([, { dev, optional, os }]) => (withTools || !dev) && (!optional || os?.includes('linux')))
+      .filter(([, { engines }]) => [...versions, '24.0.0', '26.0.0'].some(one => !satisfies(one, engines?.node ?? '*')))
       .map(([name]) => name);
-    expect(wrong).toEqual([]);
+
+  it('fit each tool of the build, and are those of the README', () => {
+    expect(unfit(building!, true)).toEqual([]);
+    expect(unfit(running!, true)).toContain('node_modules/vite');
+    expect(versionsIn('README.md', 'With Node.js')).toEqual(building);
+  });
+
+  it('fit each package that the program needs, and are those of package.json', () => {
+    expect(unfit(running!, false)).toEqual([]);
+    expect(packages['']!.engines!.node).toBe(`^${running![0]} || >=${running![1]}`);
   });
 });
