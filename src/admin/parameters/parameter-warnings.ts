@@ -9,6 +9,7 @@ import { VHOST_SETTINGS } from '../../broker/policies/vhost-settings.ts';
 import { KEEPS_ARGUMENTS } from '../../service-definitions/federation/links.ts';
 import { idleFields, UPSTREAM, UPSTREAM_SET } from '../../service-definitions/federation/upstream.ts';
 import { SCHEDULE } from '../../service-definitions/schedule/definition.ts';
+import { scheduleWarnings } from '../../service-definitions/schedule/schedule-warnings.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { leavesUnroutableOpen, UNROUTABLE_FIELD } from '../../service-definitions/shovel/definition.ts';
 import { isOfMove } from '../../service-definitions/shovel/move.ts';
@@ -33,7 +34,8 @@ export function warningsOn(parameter: Parameter): string[] {
     const idle = idleWarnings(component, parseJson(parameter.value));
     return component === UPSTREAM ? [UPSTREAM_PAUSED, ...idle] : idle;
   }
-  if (component === SCHEDULE && vhost !== undefined) return [SCHEDULE_PAUSED];
+  if (component === SCHEDULE && vhost !== undefined)
+    return [SCHEDULE_PAUSED, ...timeWarnings(component, parseJson(parameter.value))];
   if (!isPolicy(parameter)) {
     const what = vhost === undefined ? `global parameter '${name}' is` : `parameters of '${component}' are`;
     return [`${what} not used by Warren: ${KEPT_ONLY}`];
@@ -76,6 +78,10 @@ function leftOut(applyTo: ApplyTo, effective: readonly string[], idle: readonly 
 /** Returns warnings about the fields of an upstream or a set that have no effect. */
 export const idleWarnings = (component: string, value: JsonValue | undefined): string[] =>
   idleFields(component, value ?? null).map(field => `'${field}' has no effect here`);
+
+/** Returns warnings about a schedule that may run at other times than its author means. */
+export const timeWarnings = (component: string, value: JsonValue | undefined): string[] =>
+  component === SCHEDULE && isJsonObject(value) ? scheduleWarnings(value) : [];
 
 export function changeWarnings(before: Parameter | undefined, value: JsonValue): string[] {
   const old = before?.component === UPSTREAM ? parseJson(before.value) : undefined;

@@ -93,7 +93,25 @@ function timesOf(
       : succeeded(begin => new IntervalTimes(begin, ms));
   }
   const times = CronTimes.parse(cron!, zone);
-  return !times.ok ? failed(`'${cron}': ${formFault(cron!) ?? times.error}`) : succeeded(() => times.value);
+  return !times.ok
+    ? failed(`'${cron}': ${eventBridgeAdvice(cron!) ?? formFault(cron!) ?? times.error}`)
+    : succeeded(() => times.value);
+}
+
+/**
+ * Recognises the form of Amazon EventBridge: minute, hour, day, month, weekday and year, with `?` as the day or the weekday. In an expression
+ * with seconds, these fields are the hour and the month.
+ */
+export function eventBridgeAdvice(text: string): string | undefined {
+  const fields = text
+    .trim()
+    .replace(/^cron\((.*)\)$/, '$1')
+    .split(/\s+/);
+  const [, , day, , weekday = ''] = fields;
+  if (fields.length !== 6 || (day !== '?' && weekday !== '?')) return undefined;
+  const own = fields.slice(0, 5).join(' ').replaceAll('?', '*');
+  const numbering = /\d/.test(weekday) ? ', with Sunday as weekday 0 instead of 1' : '';
+  return `it has the form of Amazon EventBridge, whose last field is the year; write '${own}'${numbering}`;
 }
 
 /** Explains a text that is not a cron expression at all. */
