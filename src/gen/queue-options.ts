@@ -32,7 +32,7 @@ export interface QueueArgumentOptions {
   readonly retryAfterMs?: number;
   /** The maximum delay before a retry. Default: one year, or the first delay if there is a type and no multiplier. */
   readonly retryAfterMsMax?: number;
-  /** The factor between one delay and the next. Without it, the first delay is added each time: 5, 10, 15 seconds. */
+  /** The factor between one delay and the next, a whole number. Without it, the first delay is added each time: 5, 10, 15 seconds. */
   readonly retryMultiplier?: number;
   /** The random part of each delay in percent, so that messages that failed together are not retried together. */
   readonly retryJitter?: number;

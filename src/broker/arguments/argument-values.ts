@@ -14,6 +14,8 @@ export interface ArgumentValue {
   readonly choices?: readonly string[];
   /** An example of the format. */
   readonly example?: string;
+  /** A sentence about valid values, for the refusal of a policy. */
+  readonly rule?: string;
   /** The highest valid number, if there is one. */
   readonly max?: number;
   /** Policies with a higher number mean this one. */
@@ -44,6 +46,15 @@ export const integer = (min: 0 | 1 = 0, max = Number.POSITIVE_INFINITY): Argumen
     return negative(value) ?? (value < min ? '{value_zero,0}' : undefined);
   }),
 });
+
+const WHOLE = 'it must be a whole number, such as 2, because a queue stores no fractions of it';
+
+/** Other systems accept a factor such as 1.5. */
+export const FACTOR: ArgumentValue = {
+  form: 'number',
+  rule: WHOLE,
+  check: (field, all) => (Number.isInteger(quantityOf(field) ?? 0) ? integer(1).check(field, all) : `"${WHOLE}"`),
+};
 
 export const integerWithin = (min: number, max: number): ArgumentValue => ({
   max,

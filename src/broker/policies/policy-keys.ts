@@ -96,7 +96,7 @@ function keysOf(argument: QueueArgument, role: PolicyRole): [string, PolicyKey][
   };
   const example = value.example === undefined ? '' : `; a valid one is ${jsonText(value.example)}`;
   const max = value.max === undefined || value.highest !== undefined ? '' : `; the maximum is ${value.max}`;
-  const refusal = `is not a valid ${label}${example}${max}`;
+  const refusal = `is not a valid ${label}${example}${max}${value.rule === undefined ? '' : `; ${value.rule}`}`;
   const key = { ...rest, accepts: accepts ?? isArgument, refusal, notOf: notOf ?? others, argument };
   const names = [policyKeyOf(argument)!, ...(alias === undefined ? [] : [alias])];
   return names.map(name => [name, key]);
