@@ -152,9 +152,12 @@ export class Worker {
     const reason =
       step === undefined
         ? thrown
-        : new PermanentError(`step '${step}' has succeeded, but is not saved, so the job is not retried`, {
-            cause: thrown,
-          });
+        : new PermanentError(
+            `step '${step}' has succeeded, but is not saved, so the job is not retried: ${reasonOf(thrown)}`,
+            {
+              cause: thrown,
+            },
+          );
     const { afterMs = 0, counts = true } = reason instanceof RetryError ? reason : {};
     const isPermanent = !(reason instanceof RetryError) && this.#isPermanent(job, reason);
     const isHeld = isPermanent ? message.reject({ reason }) : message.retry({ afterMs, counts, reason });

@@ -4,6 +4,7 @@ import { printable } from '../../lib/printable.ts';
 import { REASON_BYTES_MAX } from '../../message/failure-reason.ts';
 import { shortened } from '../../message/text.ts';
 import { messageOf } from './errors.ts';
+import { PermanentError } from './permanent-error.ts';
 
 /** Deeper causes are left out. */
 const CAUSES_MAX = 32;
@@ -29,9 +30,13 @@ function causesOf(thrown: unknown): unknown[] {
 const textOf = (cause: unknown): string =>
   Object(cause) === cause ? textIn(cause, 'message') || textIn(cause, 'code') : String(cause);
 
-/** The reason of a failure: its text, and that of its innermost cause, for which a long text leaves room. */
+/**
+ * The reason of a failure: its text, and that of its innermost cause, for which a long text leaves room.
+ * The text of a `PermanentError` stays as it is, because callers compare it.
+ */
 export function reasonOf(thrown: unknown): string {
   const text = shortened(messageOf(thrown).trim(), REASON_BYTES_MAX);
+  if (attempt(() => thrown instanceof PermanentError)) return text;
   const cause = shortened(causesOf(thrown).map(textOf).findLast(Boolean)?.trim() ?? '', REASON_BYTES_MAX / 2);
   if (text.includes(cause)) return text;
   const end = `: ${cause}`;

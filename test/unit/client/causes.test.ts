@@ -1,12 +1,14 @@
 import { expect, it } from 'vitest';
 import { Blocks } from '../../../src/client/link/event-loop.ts';
 import { reasonOf, reportOf } from '../../../src/client/values/causes.ts';
+import { PermanentError } from '../../../src/client/values/permanent-error.ts';
 
 const caused = (text: string, cause: unknown): Error => new Error(text, { cause });
 const cyclic = new Error('inner');
 cyclic.cause = caused('outer', cyclic);
 
 it.each([
+  [new PermanentError('CARD_DECLINED', { cause: new Error('card 4111 is blocked') }), 'CARD_DECLINED'],
   [caused('no mail', caused('fetch failed', new AggregateError([new Error('refused')]))), 'no mail: refused'],
   [caused('no mail: refused', 'refused'), 'no mail: refused'],
   [caused('no mail', { code: 'EPIPE', password: 'secret' }), 'no mail: EPIPE'],
