@@ -31,7 +31,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'src/grpc-wire': ['src/lib', 'src/gen'],
   'src/raft': ['src/lib'],
   'src/queue': ['src/lib', 'src/message', 'src/raft'],
-  'src/broker': ['src/lib', 'src/message', 'src/queue'],
+  'src/broker': ['src/lib', 'src/message', 'src/http-api', 'src/queue'],
   'src/storage': ['src/lib', 'src/raft'],
   'src/replication': ['src/lib', 'src/raft', 'src/gen'],
   'src/protocols/amqp': ['src/lib', 'src/message', 'src/broker', 'src/protocols/socket'],
@@ -87,6 +87,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/admin/collect': [
     'src/lib',
+    'src/http-api',
     'src/message',
     'src/raft',
     'src/queue',
@@ -99,6 +100,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'src/service-definitions': ['src/lib', 'src/message', 'src/broker'],
   'src/services': [
     'src/lib',
+    'src/http-api',
     'src/message',
     'src/broker',
     'src/service-definitions',

@@ -22,7 +22,8 @@ export type Overview = {
   /** `vhosts`: the totals are those of the virtual hosts that the user can open. */
   readonly totals_of: 'cluster' | 'vhosts';
   readonly message_stats: MessageStats | QueueStats;
-  readonly queue_totals: Lengths;
+  /** `messages_backlog` is `messages_ready` without the content of streams. Only if the query names it. */
+  readonly queue_totals: Lengths & Partial<Rated<'messages_backlog'>>;
   readonly object_totals: Readonly<Record<'channels' | 'connections' | 'consumers' | 'exchanges' | 'queues', number>>;
   /** Only with the tag `monitoring`, like `listeners` and `contexts`. */
   readonly node?: string;
@@ -132,6 +133,8 @@ export type ClusterStatus = {
     readonly address: string;
     readonly id: number;
     readonly up: boolean;
+    /** When a node that does not answer was last reached, if a running node knows that. */
+    readonly downSinceMs?: number;
     readonly diskAlarm: boolean;
     readonly memoryAlarm: boolean;
     readonly pid: number | null;

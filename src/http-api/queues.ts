@@ -84,7 +84,12 @@ export type QueueConsumer = ConsumerRow & {
   readonly holds_suspect?: boolean;
 };
 
+/** The dead-letter queue of a job queue, and its length. Empty if there is none. */
+export type FailedJobs = { readonly queue?: string; readonly messages?: number };
+
 export type QueueDetails = QueueRow & {
+  /** Only for a job queue, and if the query names this field. */
+  readonly failed_jobs?: FailedJobs;
   readonly consumer_details: readonly QueueConsumer[];
   /** Clients that hold messages without a consumer, because they used `basic.get`. */
   readonly getter_details: readonly HolderRow[];

@@ -12,12 +12,15 @@ export type TaskSearch = {
   /** A reason from consumers, and the queue in which messages failed. */
   readonly failure?: string;
   readonly failed_in?: string;
+  /** In `failure`, only `#` stands for other numbers. */
+  readonly exact?: boolean;
   readonly before?: number;
   readonly after?: number;
   readonly notDone?: boolean;
   readonly withoutPolls?: boolean;
   readonly doneBy?: string;
   readonly states?: readonly string[];
+  readonly withoutStates?: readonly string[];
   readonly inProperties?: readonly string[];
   /** The number of messages that were selected one by one. */
   readonly chosen?: number;
@@ -38,6 +41,8 @@ export type Task = {
   readonly done?: number;
   readonly total: number;
   readonly remarks: readonly string[];
+  /** Sentences about messages that the filter names only perhaps. Unlike `remarks`, they are no sign of a failure. */
+  readonly notes?: readonly string[];
   readonly started_at: number;
   readonly ended_at?: number;
 };
@@ -46,10 +51,24 @@ export type Task = {
 export type StartedTask = Task & { readonly missing?: readonly string[] };
 
 /** The answer to a move with `wait`. */
-export type Moved = { readonly moved: number; readonly left: number; readonly problem?: string };
+export type Moved = {
+  readonly moved: number;
+  readonly left: number;
+  readonly problem?: string;
+  readonly notes?: readonly string[];
+};
 
 /** The answer to a replay with `dry_run`. */
-export type ReplayCount = { readonly messages: number; readonly undecided?: number; readonly next?: number };
+export type ReplayCount = {
+  readonly messages: number;
+  /** The messages by the present state of their jobs, if the queue has `x-track`. */
+  readonly states?: Readonly<Record<string, number>>;
+  /** The number of messages that are left out, because the queue does not know their state. */
+  readonly undecided?: number;
+  /** At most this number of messages arrived within the margin of `since` or `until`. Only in the first answer. */
+  readonly inexact?: number;
+  readonly next?: number;
+};
 
 export type Schedule = NameInVhost & {
   readonly state: string;

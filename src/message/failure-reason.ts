@@ -1,4 +1,4 @@
-import { shortened } from './text.ts';
+import { matchesPattern, shortened } from './text.ts';
 
 /** The maximum length of a reason in bytes of UTF-8; longer ones are cut. */
 export const REASON_BYTES_MAX = 1_024;
@@ -27,6 +27,40 @@ export const withoutNumbers = (reason: string): string =>
 export function normalizeReason(reason: string): string {
   const [status = ''] = STATUS.exec(reason) ?? [];
   return shortened(status + withoutNumbers(reason.slice(status.length)), ALIKE_BYTES_MAX);
+}
+
+/** A number, an id, or several that form a time or an address, after each of their characters was replaced by `#`. */
+const MASKED = /#+(?:[.,:]#+)*/g;
+/** In `order #17`, the sign belongs to the number. */
+const WILDCARD = /(?<=^|[.,:])#+(?=$|[.,:])/g;
+
+/** Splits a reason into its numbers and ids, and the text around them. */
+function numbersIn(reason: string): { readonly numbers: string[]; readonly around: string } {
+  const numbers: string[] = [];
+  const masked = reason.replace(WORD, word => (DIGIT.test(word) ? '#'.repeat(word.length) : word));
+  const around = masked.replace(MASKED, ({ length }, at: number) => {
+    numbers.push(reason.slice(at, at + length));
+    return '#';
+  });
+  return { numbers, around };
+}
+
+/**
+ * Returns the function that compares reasons with a filter. `named`: they are equal, except where the filter has `#` for a number or an id,
+ * or the filter is the name of the reason's group. `similar`: the reason has other numbers, or ends with a cause that the filter lacks.
+ */
+export function reasonFilter(filter: string): (reason: string) => 'named' | 'similar' | undefined {
+  const alike = normalizeReason(filter);
+  const { numbers, around } = numbersIn(filter);
+  const patterns = numbers.map(number => number.replace(WILDCARD, '*'));
+  return reason => {
+    const group = normalizeReason(reason);
+    if (group !== alike) return group.startsWith(`${alike}: `) ? 'similar' : undefined;
+    if (filter === group) return 'named';
+    const own = numbersIn(reason);
+    const isNamed = own.around === around && own.numbers.every((number, i) => matchesPattern(number, patterns[i]!));
+    return isNamed ? 'named' : 'similar';
+  };
 }
 
 /** A failed attempt at a message. */

@@ -1,5 +1,6 @@
 import { DEATHS, FAILURE_REASON } from './death-headers.ts';
 import { type FieldTable, type FieldValue, textOf, textsOf } from './field-table.ts';
+import { faultMs, faultQueueOf, faultReasonIn, isFaultHeader } from './masstransit.ts';
 import type { BasicProperties } from './properties.ts';
 
 /** A dead letter as it was before its first death. */
@@ -32,7 +33,7 @@ export function firstLifeOf(
   const oldest = firstDeathIn(headers);
   const first = isDelay(oldest) ? deathsIn(headers).findLast((death, i) => i === 0 || !isDelay(death)) : oldest;
   const queue = textIn(first, 'queue') ?? textIn(headers, 'x-first-death-queue');
-  if (queue === undefined) return undefined;
+  if (queue === undefined) return beforeFault(known, exchange, routingKey);
   const [key = routingKey, ...copies] = textsOf(first?.get('routing-keys'));
   const properties = { ...known };
   delete properties.headers;
@@ -47,6 +48,14 @@ export function firstLifeOf(
     routingKey: key,
     properties,
   };
+}
+
+/** Each endpoint of MassTransit has an exchange with the name of its queue. */
+function beforeFault(known: BasicProperties, exchange: string, routingKey: string): FirstLife | undefined {
+  const queue = faultQueueOf(known.headers, exchange || routingKey);
+  if (queue === undefined) return undefined;
+  const headers = new Map([...known.headers!].filter(([name]) => !isFaultHeader(name)));
+  return { queue, exchange: queue, routingKey, properties: { ...known, headers } };
 }
 
 export const isDeathHeader = (header: string): boolean => header === DEATHS || MADE_BY_DEATHS.test(header);
@@ -77,7 +86,7 @@ export function lastDeathMs(headers: FieldTable | undefined, cameMs: number | un
     const time = death.get('time');
     return time?.type === 'timestamp' ? [Number(time.value) * SECOND_MS] : [];
   });
-  if (times.length === 0) return undefined;
+  if (times.length === 0) return faultMs(headers);
   const count = deaths[0]!.get('count');
   const isOnlyOne = count === undefined || !('value' in count) || Number(count.value) === 1;
   return Math.max(...times, isOnlyOne ? 0 : (cameMs ?? 0));
@@ -89,12 +98,17 @@ export interface Death {
   readonly atMs: number | undefined;
 }
 
-/** Undefined: the message is no dead letter. `cameMs` is its arrival in its current queue. */
-export function lastDeathOf(headers: FieldTable | undefined, cameMs: number | undefined): Death | undefined {
+/** Undefined: the message is no dead letter. `cameMs` is its arrival in its current queue, whose name is `place`. */
+export function lastDeathOf(
+  headers: FieldTable | undefined,
+  cameMs: number | undefined,
+  place = '',
+): Death | undefined {
   const [last] = deathsIn(headers);
   const queue = textIn(headers, 'x-last-death-queue') ?? textIn(last, 'queue');
-  if (queue === undefined) return undefined;
-  return { queue, reason: lastDeathReason(headers) ?? '', atMs: lastDeathMs(headers, cameMs) };
+  if (queue !== undefined) return { queue, reason: lastDeathReason(headers) ?? '', atMs: lastDeathMs(headers, cameMs) };
+  const failedIn = faultQueueOf(headers, place);
+  return failedIn === undefined ? undefined : { queue: failedIn, reason: 'rejected', atMs: faultMs(headers) ?? cameMs };
 }
 
 /** The reason of the last death. */
@@ -102,7 +116,8 @@ export const lastDeathReason = (headers: FieldTable | undefined): string | undef
   textIn(headers, 'x-last-death-reason') ?? textIn(deathsIn(headers)[0], 'reason');
 
 /** The reason that the last consumer gave. */
-export const failureReasonIn = (headers: FieldTable | undefined): string | undefined => textIn(headers, FAILURE_REASON);
+export const failureReasonIn = (headers: FieldTable | undefined): string | undefined =>
+  textIn(headers, FAILURE_REASON) ?? faultReasonIn(headers);
 
 /** The queues that have dead-lettered a message. */
 export const deathQueuesIn = (headers: FieldTable | undefined): string[] =>

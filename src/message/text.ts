@@ -13,3 +13,18 @@ export function shortened(text: string, bytesMax: number): string {
   while (end > 0 && (encoded[end]! & 0xc0) === 0x80) end--;
   return decodeText(encoded, 0, end);
 }
+
+/** `*` in the pattern stands for any text. */
+export function matchesPattern(text: string, pattern: string): boolean {
+  const [first = '', ...others] = pattern.split('*');
+  const last = others.pop();
+  if (last === undefined) return text === pattern;
+  if (!text.startsWith(first) || !text.endsWith(last)) return false;
+  let at = first.length;
+  for (const part of others) {
+    const found = text.indexOf(part, at);
+    if (found === -1) return false;
+    at = found + part.length;
+  }
+  return at <= text.length - last.length;
+}

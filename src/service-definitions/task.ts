@@ -28,8 +28,10 @@ export interface TaskRequest {
 export interface TaskEnd {
   /** Undefined if the number is unknown. */
   readonly done?: number | undefined;
-  /** Notes for operators, one sentence each. */
+  /** Warnings for operators, one sentence each. */
   readonly remarks: readonly string[];
+  /** Sentences about messages that the filter names only perhaps. Unlike remarks, they fail no command. Missing in 0.8.0. */
+  readonly notes?: readonly string[];
   readonly state: 'done' | 'stopped' | 'failed';
   readonly reason?: string | undefined;
   readonly endedMs: number;

@@ -1,11 +1,12 @@
 import type { QueuedMessageRow } from '../../broker/operators/queued-message.ts';
+import { RISKY_STATES } from '../../http-api/replay-counts.ts';
 import { digestOf } from '../../lib/digest.ts';
 import type { LogIndex, QueueId } from '../../lib/ids.ts';
 import { nextRetryIdOf } from '../../message/job-id.ts';
 import type { MessageView } from '../../message/message-block.ts';
 import { messageIdOf, trackedIdOf } from '../../message/properties.ts';
 import { isHistory, queueOfHistory } from '../../queue/commands/histories.ts';
-import { isRetried } from '../../queue/commands/message-status.ts';
+import { isRetried, type MessageState } from '../../queue/commands/message-status.ts';
 import type { PastStatus, PastStatuses } from '../../queue/views/past-status.ts';
 import type { ShardData } from './ask-leader.ts';
 import { readBundle } from './bundled-messages.ts';
@@ -35,6 +36,15 @@ export class PastFinder {
         this.#timesMs.set(offset, (await readBundle(this.#shard, this.#history, offset))?.timeAt(offset));
       this.#wanted.clear();
     }
+  }
+
+  /** The state of a message, unless a later message continues its job, and that job still waits or runs, or was cancelled. */
+  async stateOfJob(message: MessageView, row: QueuedMessageRow): Promise<MessageState> {
+    const past = await this.of(message, row);
+    if (!past?.isRepeated) return past?.status.state ?? 'unknown';
+    const id = digestOf(trackedIdOf(message.properties)!);
+    const state = this.#shard.machine.browser.stateOf(queueOfHistory(this.#history), id);
+    return RISKY_STATES.some(risky => risky === state) ? state : past.status.state;
   }
 
   #find(id: string, wholeId: string, offset: number): PastStatus | undefined {

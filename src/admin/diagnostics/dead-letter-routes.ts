@@ -4,6 +4,7 @@ import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { ERROR_SUFFIX } from '../../message/masstransit.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
 
 export interface DeadLetterRoutesDependencies {
@@ -64,6 +65,14 @@ export class DeadLetterRoutes {
       const ends = deadLetterQueues(this.#deps.gateway, queues[0]!.vhost, target);
       for (const end of ends) getOrCreate(sources, end, () => []).push(queues);
       for (const queue of queues) if (ends.some(({ id }) => id !== queue.id)) givesOn.add(queue.id);
+    }
+    const { topology } = this.#deps.gateway;
+    for (const end of topology.queues()) {
+      if (++steps % STEPS_PER_TURN === 0) await nextTurn();
+      // MassTransit sends failed messages itself, through an exchange with the name of its error queue.
+      if (!end.name.endsWith(ERROR_SUFFIX) || topology.exchange(end.vhost, end.name) === undefined) continue;
+      const source = topology.queue(end.vhost, end.name.slice(0, -ERROR_SUFFIX.length));
+      getOrCreate(sources, end, () => []).push(source === undefined ? [] : [source]);
     }
     return { sources, givesOn };
   }

@@ -1,4 +1,8 @@
+import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import { deadLetterQueues } from '../../broker/operators/dead-letter-queues.ts';
+import { JOB_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
+import type { FailedJobs as FailedOfQueue } from '../../http-api/queues.ts';
 import { type Death, lastDeathOf } from '../../message/first-life.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
@@ -19,6 +23,7 @@ export interface FailedQueue extends Pick<QueueRecord, 'vhost' | 'name'> {
 }
 
 export interface FailedQueuesDependencies extends DeadLetterRoutesDependencies {
+  readonly gateway: DeadLetterRoutesDependencies['gateway'] & Pick<ClusterGateway, 'parameters'>;
   readonly messages: Pick<Messages, 'browse' | 'failures'>;
   readonly queueRows: (queues: readonly QueueRecord[]) => Promise<(queue: QueueRecord) => QueueRow>;
 }
@@ -61,6 +66,17 @@ export class FailedQueues {
     return this.#counter.count(await this.#filled());
   }
 
+  /** Undefined if the queue is no job queue. */
+  async ofJobQueue(record: QueueRecord): Promise<FailedOfQueue | undefined> {
+    const { gateway, queueRows } = this.#deps;
+    const { vhost, name } = record;
+    if (gateway.parameters.get({ vhost, component: JOB_SETTINGS, name }) === undefined) return undefined;
+    const [end] = deadLetterQueues(gateway, vhost, gateway.settings.of(record).deadLetter ?? {});
+    if (end === undefined) return {};
+    const { counts } = (await queueRows([end]))(end);
+    return { queue: end.name, ...(counts && { messages: lengthOf(counts) }) };
+  }
+
   /** Returns the queues with failed messages, the longest first. */
   async #filled(): Promise<readonly FilledQueue[]> {
     const ends = await this.ends();
@@ -89,6 +105,6 @@ export class FailedQueues {
     const row = page.ok ? page.value.rows[0] : undefined;
     if (row === undefined) return undefined;
     const { headers } = decodeProperties(decodeMessageBlock(row.block).properties)!;
-    return lastDeathOf(headers, row.cameMs);
+    return lastDeathOf(headers, row.cameMs, name);
   }
 }

@@ -40,3 +40,12 @@ export function lengthsNow(
   if (timesMs.length > 0) return Object.fromEntries(QUEUE_TOTALS.map(name => [name, numbers[name]![0]!]));
   return countersNow({ nodes });
 }
+
+/** Like `lengthsNow`, for the ready messages without those of streams. Undefined if it was never known. */
+export const backlogNow = (
+  { backlog }: Pick<ClusterState, 'backlog'>,
+  past: Parameters<typeof lengthsNow>[1],
+  nowMs: number,
+): number | undefined =>
+  backlog ??
+  past.samples({ nowMs, ageMs: KNOWN_MS, everyMs: EVERY_MS }, ['messages_backlog']).numbers.messages_backlog?.[0];

@@ -253,7 +253,7 @@ export const QUEUE_NUMBERS: Readonly<Record<keyof QueueNumbers, QueueNumber>> = 
     meaning: 'Messages that exceeded the delivery limit.',
     json: 'message_stats.delivery_limit',
     metric: { name: 'queue_messages_delivery_limit_total', families: ENDINGS },
-    page: [LEFT, 'Requeued too often'],
+    page: [LEFT, 'Over the delivery limit'],
   },
   purged: {
     meaning: 'Messages that were purged.',

@@ -28,6 +28,7 @@ export interface TaskStatus extends TaskKey {
   readonly node: string | undefined;
   readonly done: number | undefined;
   readonly remarks: readonly string[];
+  readonly notes?: readonly string[] | undefined;
   readonly endedMs: number | undefined;
 }
 
@@ -143,8 +144,8 @@ export class TaskAdministration {
   #statusOf(task: Task, row: (TaskRow & { readonly node: NodeId }) | undefined): TaskStatus {
     const { vhost, id, order, end, isStopped } = task;
     if (end !== undefined) {
-      const { state, reason, done, remarks, endedMs } = end;
-      return { vhost, id, order, state, reason, node: undefined, done, remarks, endedMs };
+      const { state, reason, done, remarks, notes, endedMs } = end;
+      return { vhost, id, order, state, reason, node: undefined, done, remarks, notes, endedMs };
     }
     return {
       vhost,

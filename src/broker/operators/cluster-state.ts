@@ -22,6 +22,8 @@ export interface ClusterState {
   readonly queueCount: number;
   /** The messages of all queues. Undefined while a shard has no leader that answers. Excludes volatile queues of silent nodes. */
   readonly messages: MessageCounts | undefined;
+  /** The ready messages without those of streams. Undefined like `messages`. */
+  readonly backlog?: number | undefined;
   /** False if a node was lost so recently that the activity of its clients is unknown. */
   readonly areRatesKnown: boolean;
   /** The problems that nodes have found in their queues and clients. */
@@ -50,6 +52,8 @@ export interface MemberState {
   /** Undefined for a node that does not answer. */
   readonly pid: number | undefined;
   readonly up: boolean;
+  /** When a node that does not answer was last reached. Undefined if no running node has reached it since its own start. */
+  readonly downSinceMs?: number | undefined;
   readonly address: string;
   /** The location, as `a/b` for zone b in zone a; empty if it is not known. */
   readonly zone: string;

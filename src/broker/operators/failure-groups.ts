@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../lib/maps.ts';
-import { normalizeReason } from '../../message/failure-reason.ts';
+import { normalizeReason, REASON_BYTES_MAX } from '../../message/failure-reason.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { failureReasonIn, lastDeathOf } from '../../message/first-life.ts';
 import type { QueuePosition } from '../../queue/views/browse.ts';
@@ -18,6 +18,8 @@ export interface FailureGroup extends FailureKind {
   readonly lastMs: number | undefined;
   /** Whether the messages are still in the queue in which they failed, and will be delivered again. */
   readonly isRetried: boolean;
+  /** The commonest reasons as consumers gave them, if they differ from `reason`. Missing in 0.8.0. */
+  readonly exact?: readonly (readonly [reason: string, messages: number])[] | undefined;
 }
 
 /** The groups among the next thousands of messages. Those of several pages must be combined. */
@@ -31,14 +33,9 @@ export interface FailurePage {
 /** The maximum number of groups in an answer. Further messages are counted in one group without a reason. */
 const GROUPS_MAX = 1_000;
 const REASONS_KNOWN = 1_000;
-
-/** Undefined if the message never became a dead letter. */
-export function failureKindOf(headers: FieldTable | undefined): FailureKind | undefined {
-  const death = lastDeathOf(headers, undefined);
-  if (death === undefined) return undefined;
-  const reason = failureReasonIn(headers);
-  return { queue: death.queue, reason: reason === undefined ? death.reason : normalizeReason(reason) };
-}
+/** An answer has at most this number of exact reasons for a group, and only for this number of the largest groups. */
+const EXACT_MAX = 10;
+const EXACT_GROUPS_MAX = 50;
 
 type MutableFailureGroup = { -readonly [Field in keyof FailureGroup]: FailureGroup[Field] };
 type FailedMessage = FailureKind & { readonly atMs: number | undefined; readonly isRetried: boolean };
@@ -48,25 +45,34 @@ export class FailureGroups {
   readonly #groups = new Map<string, MutableFailureGroup>();
   /** The simplified reason for each reason from consumers, because most of them are equal. */
   readonly #alike = new Map<string, string>();
+  readonly #exact = new Map<FailureGroup, Map<string, number>>();
 
   get all(): readonly FailureGroup[] {
-    return [...this.#groups.values()];
+    const largest = new Set([...this.#exact.keys()].sort((a, b) => b.messages - a.messages).slice(0, EXACT_GROUPS_MAX));
+    return Array.from(this.#groups.values(), group => {
+      if (!largest.has(group)) return group;
+      return { ...group, exact: [...this.#exact.get(group)!].sort(([, a], [, b]) => b - a).slice(0, EXACT_MAX) };
+    });
   }
 
-  addDead(headers: FieldTable | undefined, cameMs: number | undefined): void {
-    const death = lastDeathOf(headers, cameMs);
+  addDead(headers: FieldTable | undefined, cameMs: number | undefined, place = ''): void {
+    const death = lastDeathOf(headers, cameMs, place);
     if (death === undefined) return;
     const said = failureReasonIn(headers);
     const reason = said === undefined ? death.reason : this.#normalizedReason(said);
-    this.add({ queue: death.queue, reason, atMs: death.atMs, isRetried: false });
+    const group = this.add({ queue: death.queue, reason, atMs: death.atMs, isRetried: false });
+    if (said === undefined || said === reason || said.length > REASON_BYTES_MAX || group.reason !== reason) return;
+    const exact = getOrCreate(this.#exact, group, () => new Map<string, number>());
+    exact.set(said, (exact.get(said) ?? 0) + 1);
   }
 
-  add({ atMs, ...kind }: FailedMessage): void {
+  add({ atMs, ...kind }: FailedMessage): FailureGroup {
     const group = this.#groupOf(kind);
     group.messages++;
-    if (atMs === undefined) return;
+    if (atMs === undefined) return group;
     group.firstMs = Math.min(group.firstMs ?? atMs, atMs);
     group.lastMs = Math.max(group.lastMs ?? atMs, atMs);
+    return group;
   }
 
   #groupOf(kind: Omit<FailedMessage, 'atMs'>): MutableFailureGroup {

@@ -1,8 +1,16 @@
+import type { Doubts } from '../../http-api/doubts.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { queueId } from '../../lib/ids.ts';
-import { normalizeReason } from '../../message/failure-reason.ts';
+import { normalizeReason, reasonFilter } from '../../message/failure-reason.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
-import { failureReasonIn, firstKeyOf, lastDeathMs, lastDeathReason, withoutDeaths } from '../../message/first-life.ts';
+import {
+  failureReasonIn,
+  firstKeyOf,
+  lastDeathMs,
+  lastDeathOf,
+  lastDeathReason,
+  withoutDeaths,
+} from '../../message/first-life.ts';
 import { jobIdOf } from '../../message/job-id.ts';
 import { isChordPoll, jobNameOf } from '../../message/job-name.ts';
 import type { MessageView } from '../../message/message-block.ts';
@@ -12,10 +20,19 @@ import { RouteCollector } from '../exchange-types/route-collector.ts';
 import { TopicTrie } from '../exchange-types/topic-trie.ts';
 import { valueToJson } from '../records/json-arguments.ts';
 import { queueDestination } from '../records/topology-records.ts';
-import { type FailureKind, failureKindOf } from './failure-groups.ts';
+import type { FailureKind } from './failure-groups.ts';
 import { textPart } from './text-part.ts';
 
-type FailureCriteria = { readonly [Field in keyof FailureKind]?: FailureKind[Field] | undefined };
+type FailureCriteria = { readonly [Field in keyof FailureKind]?: FailureKind[Field] | undefined } & {
+  /** Whether only `#` stands for other numbers, and no cause may follow. Release 0.8.0 ignores it. */
+  readonly isExact?: boolean | undefined;
+};
+
+/** Why a search names a message only perhaps. */
+export type Doubt = keyof Doubts;
+
+/** Both ends are included. */
+export type TimeSpan = readonly [fromMs: number, toMs: number];
 
 /** Criteria for messages of a queue. An absent field matches every message. */
 export interface MessageSearch {
@@ -52,6 +69,10 @@ export interface MessageSearch {
   readonly match?: 'part' | undefined;
   /** Messages other than Celery's polls of chords. */
   readonly withoutPolls?: boolean | undefined;
+  /** Messages of a history whose jobs are not in one of these states. Release 0.8.0 ignores it. */
+  readonly withoutStates?: readonly MessageState[] | undefined;
+  /** Whether doubtful messages are only counted, as for a deletion. Otherwise they match. Release 0.8.0 ignores it. */
+  readonly isCertain?: boolean | undefined;
   /** The bytes of the properties contain one of these strings. It is fast, because it needs no decoding. Release 0.5.0 ignores it. */
   readonly inProperties?: readonly string[] | undefined;
 }
@@ -60,16 +81,16 @@ export interface SoughtMessage {
   readonly routingKey: string;
   readonly properties: BasicProperties;
   readonly body: readonly Uint8Array[];
-  /** The time at which the message came to its queue. */
-  readonly cameMs?: number | undefined;
+  /** The times between which the message came to its queue. */
+  readonly arrival: TimeSpan;
 }
 
 /** Converts a message from the form in which it is stored. */
-export const soughtIn = ({ routingKey, properties, body }: MessageView, cameMs: number | undefined): SoughtMessage => ({
+export const soughtIn = ({ routingKey, properties, body }: MessageView, arrival: TimeSpan): SoughtMessage => ({
   routingKey: utf8Decode(routingKey),
   properties: decodeProperties(properties)!,
   body: [body],
-  cameMs,
+  arrival,
 });
 
 /** Stands for the id under which queues track a message, in place of the name of a header. */
@@ -91,11 +112,13 @@ const CRITERIA = Object.keys({
   states: 0,
   doneBy: 0,
   withoutPolls: 0,
+  withoutStates: 0,
+  isCertain: 0,
   inProperties: 0,
 } satisfies Record<keyof MessageSearch, 0>) as (keyof MessageSearch)[];
 
 /** Whether there are criteria. Without any, all messages match. */
-export const isSearch = ({ where = {}, match: _, ...others }: MessageSearch): boolean =>
+export const isSearch = ({ where = {}, match: _, isCertain: __, ...others }: MessageSearch): boolean =>
   Object.keys(where).length > 0 ||
   CRITERIA.some(name => name in others && others[name as keyof typeof others] !== undefined);
 
@@ -107,38 +130,65 @@ export const searchIn = (search: MessageSearch): MessageSearch =>
 export const needsBody = ({ where = {}, text, match }: MessageSearch): boolean =>
   text !== undefined || (match === 'part' && where[''] !== undefined);
 
-/** Returns the function that tests messages. */
-export function messageMatcher(search: MessageSearch): (message: SoughtMessage) => boolean {
+export const hasTimes = ({ beforeMs, afterMs }: MessageSearch): boolean =>
+  beforeMs !== undefined || afterMs !== undefined;
+
+/** Returns the function that tests the messages of the queue with the name `place`. */
+export function messageMatcher(search: MessageSearch, place = ''): (message: SoughtMessage) => boolean | Doubt {
   const { where = {}, key, beforeMs = Number.POSITIVE_INFINITY, afterMs = 0, reason, text, match, failure } = search;
   const wanted = Object.entries(where).map(([name, value]) => (match === 'part' ? hasPart : hasValue)(name, value));
   const isInText = text === undefined ? undefined : match === 'part' ? textPart(text).isInBody : isIn(text);
   const isLike = key === undefined ? undefined : keyPattern(key);
-  const hasFailed = failure && isOfKind(failure);
-  const hasAge = search.beforeMs !== undefined || search.afterMs !== undefined;
+  const hasFailed = failure && isOfKind(failure, place);
+  const hasAge = hasTimes(search);
   return message => {
-    const { routingKey, properties, body, cameMs } = message;
+    const { routingKey, properties, body } = message;
     const { headers } = properties;
     if (!wanted.every(isMet => isMet(message))) return false;
     if (search.withoutPolls && isChordPoll(properties)) return false;
     if (reason !== undefined && lastDeathReason(headers) !== reason) return false;
-    if (hasFailed?.(headers) === false) return false;
+    let verdict = hasFailed?.(headers) ?? true;
+    if (verdict === false) return false;
     if (isLike?.(routingKey) === false && !isLike(firstKeyOf(headers) ?? routingKey)) return false;
     if (hasAge) {
-      const atMs = lastDeathMs(headers, cameMs) ?? publishedMs(properties) ?? cameMs;
-      if (atMs === undefined || atMs >= beforeMs || atMs < afterMs) return false;
+      const [fromMs, toMs] = timeOf(message);
+      if (Math.max(fromMs, afterMs) >= beforeMs || toMs < afterMs) return false;
+      if (verdict === true && (Math.max(0, fromMs) < afterMs || toMs >= beforeMs)) verdict = 'time';
     }
-    return isInText === undefined || isInText(searchedBodyPart(body));
+    return (isInText === undefined || isInText(searchedBodyPart(body))) && verdict;
   };
 }
 
-function isOfKind({ queue, reason }: FailureCriteria): (headers: FieldTable | undefined) => boolean {
-  const alike = reason === undefined ? undefined : normalizeReason(reason);
+/** The times between which a message was last dead-lettered, or else published. Headers and properties have only whole seconds. */
+function timeOf({ properties, arrival }: SoughtMessage): TimeSpan {
+  const [earliestMs, latestMs] = arrival;
+  const { headers } = properties;
+  const ownMs = lastDeathMs(headers, undefined) ?? publishedMs(properties);
+  if (ownMs === undefined) return arrival;
+  // A time after the arrival comes from a wrong clock, or is in milliseconds.
+  if (ownMs > latestMs) return [earliestMs, ownMs + SECOND_MS - 1];
+  const toMs = Math.max(ownMs + SECOND_MS - 1, lastDeathMs(headers, latestMs) ?? 0);
+  return [lastDeathMs(headers, earliestMs) ?? ownMs, Math.min(toMs, latestMs)];
+}
+
+function isOfKind(
+  { queue, reason, isExact }: FailureCriteria,
+  place: string,
+): (headers: FieldTable | undefined) => boolean | Doubt {
+  const compare = reason === undefined ? undefined : reasonFilter(reason);
   return headers => {
-    const kind = failureKindOf(headers);
-    if (kind === undefined || (queue !== undefined && kind.queue !== queue)) return false;
-    return alike === undefined || kind.reason === alike;
+    const death = lastDeathOf(headers, undefined, place);
+    if (death === undefined || (queue !== undefined && death.queue !== queue)) return false;
+    const found = compare === undefined ? 'named' : compare(failureReasonIn(headers) ?? death.reason);
+    return found === 'similar' && !isExact ? 'reason' : found === 'named';
   };
 }
+
+/** Whether a leader of release 0.8.0 may return messages that this search excludes. */
+export const isTooStrictForOld = (search: MessageSearch): boolean => {
+  const { isCertain = false, failure: { reason = '', isExact = false } = {} } = search;
+  return (isCertain && hasTimes(search)) || ((isCertain || isExact) && normalizeReason(reason) !== reason);
+};
 
 type Condition = (message: SoughtMessage) => boolean;
 

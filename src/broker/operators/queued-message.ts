@@ -1,7 +1,8 @@
-import type { MessageStatus, SavedProgress } from '../../queue/commands/message-status.ts';
+import { type Doubts, NO_DOUBTS } from '../../http-api/doubts.ts';
+import type { MessageState, MessageStatus, SavedProgress } from '../../queue/commands/message-status.ts';
 import type { PastAttempt } from '../../queue/rules/failing/failures.ts';
 import type { QueuePosition } from '../../queue/views/browse.ts';
-import type { MessageSearch } from './message-search.ts';
+import { type Doubt, hasTimes, isTooStrictForOld, type MessageSearch, type TimeSpan } from './message-search.ts';
 import type { MessageResult } from './message-status.ts';
 
 export type { QueuePosition, SavedProgress };
@@ -29,13 +30,22 @@ export interface QueuedMessageRow extends QueuePosition {
   readonly needsRelease?: boolean | undefined;
   /** The time at which the message expires in this queue. */
   readonly expiresMs?: number | undefined;
-  /** The arrival: exact in streams, otherwise accurate to a few percent of the age. */
+  /** The arrival: exact in streams, otherwise it can be too early by a tenth of the age. */
   readonly cameMs?: number | undefined;
+  /** The times between which the message has certainly arrived in a queue, if a search has times. */
+  readonly arrival?: TimeSpan | undefined;
+  /** Set if the search names the message only perhaps. */
+  readonly doubt?: Doubt | undefined;
   /** The bytes of the whole message block. */
   readonly length: number;
   /** The requested part of the message block: see `message/message-block.ts`. */
   readonly block: Uint8Array;
 }
+
+export type QueuedState = 'ready' | 'unacked' | 'resting';
+
+export const queuedStateOf = ({ isReady, restsUntilMs }: QueuedMessageRow): QueuedState =>
+  isReady ? 'ready' : restsUntilMs === undefined ? 'unacked' : 'resting';
 
 export interface QueuedPage {
   readonly rows: readonly QueuedMessageRow[];
@@ -53,6 +63,19 @@ export interface FoundPage extends QueuedPage {
   readonly looked: number;
   /** The number of messages that are left out because their queue does not know whether they were done. */
   readonly undecided?: number | undefined;
+  /** The doubtful messages that no consumer holds. They are among the matches, unless the search `isCertain`. Missing in 0.8.0. */
+  readonly doubts?: Doubts;
+  /** The matches by the state of their jobs, if they were requested. Missing in 0.8.0. */
+  readonly states?: StateCounts | undefined;
+}
+
+export type StateCounts = { [State in MessageState]?: number };
+
+/** A leader of release 0.8.0 does not tell certain matches from doubtful ones, so all of them are doubtful. */
+export function withoutUnchecked(page: FoundPage, search: MessageSearch): FoundPage {
+  if (page.doubts !== undefined || !isTooStrictForOld(search)) return page;
+  const doubts = { ...NO_DOUBTS, [search.isCertain && hasTimes(search) ? 'time' : 'reason']: page.free };
+  return { ...page, rows: [], free: 0, held: 0, doubts };
 }
 
 export interface PageRequest {
@@ -74,6 +97,10 @@ export interface SearchRequest extends Omit<PageRequest, 'skip' | 'countMax'> {
   readonly through?: number | undefined;
   /** Only messages that have returned to the queue. Releases without this feature include all. */
   readonly areReturned?: boolean | undefined;
+  /** Only messages in this state. Release 0.8.0 ignores it. */
+  readonly state?: QueuedState | undefined;
+  /** Whether the matches in a history are counted by the state of their jobs. */
+  readonly isByState?: boolean | undefined;
   /** The position in a stream at which the search ends. */
   readonly end?: number;
   /**

@@ -1,5 +1,5 @@
 import type { MessageSearch } from './message-search.ts';
-import type { FoundPage, PageRequest, QueuedMessageRow } from './queued-message.ts';
+import type { FoundPage, QueuedMessageRow, SearchRequest } from './queued-message.ts';
 
 /** Offsets from `first` up to, but not including, `end`. */
 export interface StreamRange {
@@ -7,14 +7,14 @@ export interface StreamRange {
   readonly end: number;
 }
 
-export interface StreamPageRequest extends StreamRange, Pick<PageRequest, 'countMax' | 'bytesMax'> {
+export interface StreamPageRequest extends StreamRange, Pick<SearchRequest, 'countMax' | 'bytesMax' | 'isByState'> {
   readonly search: MessageSearch;
   /** Whether the messages are only counted. */
   readonly isCount: boolean;
 }
 
 /** The matching messages since `first`. */
-export interface StreamPage extends Pick<FoundPage, 'undecided'> {
+export interface StreamPage extends Pick<FoundPage, 'undecided' | 'states'> {
   readonly rows: readonly QueuedMessageRow[];
   readonly found: number;
   /** The number of messages that were read. */

@@ -96,6 +96,19 @@ export class Router {
     return hops;
   }
 
+  /**
+   * Whether a message that reached no queue is an event without subscribers: a binding has passed it on to an exchange that has no bindings.
+   * An alternate exchange shows that such messages are wanted.
+   */
+  endsWithoutSubscribers(first: Exchange, message: Routable): boolean {
+    if (first.bindingCount === 0) return false;
+    this.#collect(first, message);
+    const passed = Array.from(this.#collector.exchanges, id => this.#topology.linkedExchange(id));
+    return (
+      passed.some(({ bindingCount }) => bindingCount === 0) && passed.every(({ alternate }) => alternate === undefined)
+    );
+  }
+
   /** Why a message to this exchange would be refused. */
   check(vhost: string, exchangeName: string, message: Routable): BrokerError | undefined {
     if (exchangeName === DEFAULT_EXCHANGE) return undefined;

@@ -1,4 +1,5 @@
 import type { NameInVhost } from '../../http-api/common.ts';
+import { FailureSums } from '../../http-api/failure-sums.ts';
 import type { FailureGroup } from '../../http-api/messages.ts';
 import { at } from '../../http-api/paths.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
@@ -6,6 +7,7 @@ import type { Given } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { timeCell } from '../lib/shown-messages.ts';
+import type { Cell } from '../lib/table.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
 
 interface Row extends FailureGroup {
@@ -25,29 +27,20 @@ async function* groupsIn(client: AdminClient, { positionals, flags }: Given): As
 /** Adds up the groups in the node's answers, each of which covers some thousands of messages. */
 async function groupsOf(client: AdminClient, { vhost, name: queue }: NameInVhost): Promise<Row[]> {
   const path = at('warren/queues/:vhost/:queue/failures', vhost, queue);
-  const found = new Map<string, Row>();
+  const sums = new FailureSums();
   let after: string | undefined;
   do {
     const from: string = after === undefined ? '' : `after=${encodeURIComponent(after)}`;
     const { groups, next } = await client.api('GET', `${path}?${from}`);
-    for (const group of groups) {
-      const key = JSON.stringify([group.failed_in, group.failure, group.retried]);
-      const known = found.get(key);
-      found.set(key, known === undefined ? { vhost, queue, ...group } : { ...known, ...sumOf(known, group) });
-    }
+    for (const group of groups) sums.add(group);
     after = next;
   } while (after !== undefined);
-  return [...found.values()].sort((a, b) => b.messages - a.messages);
+  return sums.groups.map(group => ({ vhost, queue, ...group }));
 }
 
-function sumOf(a: FailureGroup, b: FailureGroup): Pick<FailureGroup, 'messages' | 'first' | 'last'> {
-  const firsts = [a.first, b.first].filter(time => time !== undefined);
-  const lasts = [a.last, b.last].filter(time => time !== undefined);
-  return {
-    messages: a.messages + b.messages,
-    ...(firsts.length > 0 && { first: Math.min(...firsts) }),
-    ...(lasts.length > 0 && { last: Math.max(...lasts) }),
-  };
+function exactCell({ reasons = [] }: Row): Cell {
+  const shown = reasons.map(({ failure, messages }) => `${messages} x ${failure}`).join('; ');
+  return reasons.length === 0 ? undefined : { json: JSON.stringify(reasons), shown };
 }
 
 export const FAILURE_COMMANDS: readonly Command[] = [
@@ -56,7 +49,7 @@ export const FAILURE_COMMANDS: readonly Command[] = [
     positionals: [{ name: 'QUEUE', count: 'many' }],
     help: 'List why messages failed: groups by queue and reason, with their numbers',
     details:
-      'Reasons that differ only in numbers and ids count as one. Without a queue, all dead-letter queues with messages are listed, in all virtual hosts unless --vhost is given. "retried" messages are still in the queue where they failed.',
+      'Reasons that differ only in numbers and ids count as one; "exactReasons" are the commonest of them. Without a queue, all dead-letter queues with messages are listed, in all virtual hosts unless --vhost is given. "retried" messages are still in the queue where they failed.',
     flags: [VHOST_FLAG],
     columns: [
       { name: 'queue', value: ({ queue }) => queue },
@@ -67,6 +60,7 @@ export const FAILURE_COMMANDS: readonly Command[] = [
       { name: 'last', value: ({ last }) => timeCell(last) },
       { name: 'retried', value: ({ retried }) => retried, isDetail: true },
       { name: 'vhost', value: ({ vhost }) => vhost },
+      { name: 'exactReasons', value: exactCell, isDetail: 'some' },
     ],
     order: [],
     pages: groupsIn,

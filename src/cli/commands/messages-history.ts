@@ -1,10 +1,14 @@
 import type { Message } from '../../http-api/messages.ts';
-import { at } from '../../http-api/paths.ts';
+import { at, type Path } from '../../http-api/paths.ts';
+import { addedCounts, inexactTexts, riskTexts, riskyCount, statesText } from '../../http-api/replay-counts.ts';
+import type { ReplayCount, Task } from '../../http-api/services.ts';
 import { assert } from '../../lib/assert.ts';
-import { withAdmin } from '../lib/admin-client.ts';
+import { type AdminClient, withAdmin } from '../lib/admin-client.ts';
+import { AdminError } from '../lib/admin-error.ts';
 import { type Given, REPEATED } from '../lib/arguments.ts';
-import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
+import { type Command, complain, EXIT_OK, inform, print } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
+import { isAgreed } from '../lib/question.ts';
 import { asText, type Flags, fieldsIn } from '../lib/request-fields.ts';
 import { CONTENT_FLAGS } from '../lib/search-flags.ts';
 import { CONTENT_COLUMNS, SHOWN_FLAGS, shownPages, timeCell } from '../lib/shown-messages.ts';
@@ -59,7 +63,8 @@ const REPLAY_FLAGS: Flags = [
     field: 'repeat_steps',
     read: () => true,
   },
-  { name: 'dry-run', help: 'only count the messages', field: 'dry_run', read: () => true },
+  { name: 'dry-run', help: 'only count the messages, by the state of their jobs' },
+  { name: 'yes', help: 'do not ask in a terminal before jobs are replayed that still wait or were cancelled' },
   ...TASK_FLAGS,
 ];
 
@@ -69,24 +74,34 @@ function resultCell({ job }: Message): Cell {
   return summary === undefined ? payload : { json: JSON.stringify(payload), shown: summary };
 }
 
+async function countReplay(client: AdminClient, path: Path<'warren/queues/:vhost/:queue/replay'>, request: object) {
+  let [counts, after]: [ReplayCount, number?] = [{ messages: 0 }];
+  do {
+    const answer: Task | ReplayCount = await client.api('POST', path, { ...request, dry_run: true, after });
+    assert('messages' in answer, 'a dry run has started a replay');
+    counts = addedCounts(counts, answer);
+    after = answer.next;
+  } while (after !== undefined);
+  return counts;
+}
+
 function replay({ positionals: [queue], flags }: Given): Promise<number> {
   const path = at('warren/queues/:vhost/:queue/replay', vhostIn(flags), queue!);
   const request = fieldsIn(REPLAY_FLAGS, flags);
   return withAdmin(flags, async client => {
-    if (!flags.has('dry-run')) {
-      return reportTask(client, await startTask(client, path, request), flags, 'replayed');
+    const counts = await countReplay(client, path, request);
+    const { messages, states, undecided = 0 } = counts;
+    const which = numbered(messages);
+    if (statesText(counts) !== '') inform(`by state: ${statesText(counts)}`);
+    for (const warning of [...riskTexts(counts), ...inexactTexts(counts)]) complain(warning);
+    if (flags.has('dry-run')) {
+      if (undecided > 0) complain(`${numbered(undecided)} left out: the queue does not know their outcome`);
+      print(flags.has('json') ? `${JSON.stringify({ messages, states })}\n` : `would replay ${which}\n`);
+      return EXIT_OK;
     }
-    let [count, undecided, after] = [0, 0, undefined as number | undefined];
-    do {
-      const answer = await client.api('POST', path, { ...request, after });
-      assert('messages' in answer, 'a dry run has started a replay');
-      count += answer.messages;
-      undecided += answer.undecided ?? 0;
-      after = answer.next;
-    } while (after !== undefined);
-    if (undecided > 0) complain(`${numbered(undecided)} left out: the queue does not know their outcome`);
-    print(flags.has('json') ? `{"messages":${count}}\n` : `would replay ${numbered(count)}\n`);
-    return EXIT_OK;
+    if (riskyCount(counts) > 0 && !(await isAgreed(`Replay ${which}? [y/N] `, flags)))
+      throw new AdminError('nothing was replayed; --state selects jobs by their state');
+    return reportTask(client, await startTask(client, path, request), flags, 'replayed');
   });
 }
 

@@ -1,3 +1,4 @@
+import { addedDoubts, doubtTexts, NO_DOUBTS } from '../../http-api/doubts.ts';
 import type { Message } from '../../http-api/messages.ts';
 import { at, type PathTo } from '../../http-api/paths.ts';
 import type { Task } from '../../http-api/services.ts';
@@ -29,11 +30,17 @@ async function* foundIn(client: AdminClient, given: Given): AsyncGenerator<Liste
   const { positionals, flags } = given;
   const path = at('warren/queues/:vhost/:queue/find', vhostIn(flags), positionals[0]!);
   const search = fieldsIn(SEARCH_FLAGS, flags);
-  let found = 0;
-  for await (const page of shownPages<Message>(flags, asked => client.api('POST', path, { ...search, ...asked }))) {
+  let [found, doubts] = [0, NO_DOUBTS];
+  const pages = shownPages<Message>(flags, async asked => {
+    const answer = await client.api('POST', path, { ...search, ...asked });
+    doubts = addedDoubts(doubts, answer.doubts);
+    return answer;
+  });
+  for await (const page of pages) {
     found += page.rows.length;
     yield page;
   }
+  for (const text of doubtTexts(doubts, 'included')) yield { rows: [], remark: text };
   const hint = unknownReason(given);
   if (hint !== undefined && found === 0) yield { rows: [], remark: hint };
 }
@@ -123,7 +130,7 @@ export const MESSAGE_COMMANDS: readonly Command[] = [
     name: 'messages find',
     positionals: [{ name: 'QUEUE', count: 'one' }],
     help: 'List the messages of a queue that match, without removing them',
-    details: `${TIME_HELP}\nwarren messages redrive, move and delete accept the same options.`,
+    details: `${TIME_HELP}\nwarren messages redrive, move and delete accept the same options; delete leaves the messages that match only perhaps.`,
     flags: [...SEARCH_FLAGS, ...SHOWN_FLAGS],
     columns: COLUMNS,
     order: 'asTheyCome',
@@ -164,7 +171,7 @@ export const MESSAGE_COMMANDS: readonly Command[] = [
     flags: [IN_VHOST, ...WANTED_FLAGS, ...TASK_FLAGS.filter(({ name }) => name !== 'rate')],
     help: 'Delete the messages of a queue that match',
     details:
-      'To delete all messages, use warren queues purge. This is a bulk operation, which continues if you interrupt the command.',
+      'It takes only messages that the options certainly name, and counts the doubtful ones. To delete all messages, use warren queues purge. This is a bulk operation, which continues if you interrupt the command.',
     run: given => {
       const { positionals, flags } = given;
       const path = at('warren/queues/:vhost/:queue/delete-messages', vhostIn(flags), positionals[0]!);

@@ -53,7 +53,17 @@ export const SEARCH_FLAGS: Flags = [
     help: 'reason that the consumer gave; see warren messages failures',
     read: asText,
   },
-  { name: 'since', value: 'TIME', help: 'last failure (if none: publishing) at this time or later', read: timeMs },
+  {
+    name: 'exact',
+    help: 'in --failure, only # stands for other numbers, and no cause may follow; delete always matches so',
+    read: () => true,
+  },
+  {
+    name: 'since',
+    value: 'TIME',
+    help: 'last failure (if none: timestamp or arrival) at this time or later',
+    read: timeMs,
+  },
   { name: 'until', value: 'TIME', help: 'as --since, but before this time', read: timeMs },
   {
     name: 'part',

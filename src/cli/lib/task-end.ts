@@ -38,10 +38,10 @@ export async function reportTask(
     print(isJson ? `${JSON.stringify({ job: id })}\n` : `${id}\n`);
     return EXIT_OK;
   }
-  const { done = 0, state, reason, remarks } = await taskEnd(client, id, what);
+  const { done = 0, state, reason, remarks, notes = [] } = await taskEnd(client, id, what);
   print(isJson ? `{"${what}s":${done}}\n` : `${did} ${numbered(done, what)}\n`);
-  for (const warning of remarks) complain(warning);
-  if (ifNone !== undefined && done === 0 && remarks.length === 0 && state === 'done') complain(ifNone);
+  for (const warning of [...remarks, ...notes]) complain(warning);
+  if (ifNone !== undefined && done === 0 && remarks.length + notes.length === 0 && state === 'done') complain(ifNone);
   if (state !== 'done') return complain(reason ?? `bulk operation ${id} was ${state}`);
   // Each other remark tells of messages that were left out.
   return remarks.every(remark => remark === STEPS_WARNING) ? EXIT_OK : EXIT_PARTLY;

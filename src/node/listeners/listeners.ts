@@ -168,6 +168,7 @@ export class Listeners {
       logger: logger.child({ component: 'http' }),
       room,
       management: deps.management,
+      unreadiness: deps.monitor.unreadiness,
       settings: usedSettings(config),
       largeBodyPassed: bytes => garbage.passed(bytes),
       pathPrefix: config.management.pathPrefix,

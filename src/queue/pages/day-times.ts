@@ -100,6 +100,21 @@ export class DayTimes extends StatePage {
     return timeMs && dayIn(this.#periodAt(timeMs), timeMs);
   }
 
+  /** The earliest and the latest time of day at which an entry between these shard times can have been written. */
+  spanOf([fromMs, toMs]: readonly [number, number]): readonly [fromMs: number, toMs: number] {
+    if (!this.isUsed) return [fromMs, toMs + LAG_MAX_MS];
+    let [earliestMs, latestMs, endMs] = [NEVER, 0, NEVER];
+    for (let i = this.#periods.length - 1; i >= 0 && endMs >= fromMs; i--) {
+      const period = this.#periods[i]!;
+      if (period.fromMs <= toMs) {
+        earliestMs = Math.min(earliestMs, dayIn(period, Math.max(fromMs, period.fromMs)) - period.earlierMs);
+        latestMs = Math.max(latestMs, dayIn(period, Math.min(toMs, endMs)) + period.laterMs);
+      }
+      endMs = period.fromMs;
+    }
+    return [earliestMs - MARGIN_MS, latestMs + MARGIN_MS];
+  }
+
   /** Returns a record with the time of day in `timeMs`. */
   dated<Timed extends { readonly timeMs: number }>(record: Timed | undefined): Timed | undefined {
     return record && { ...record, timeMs: this.dayMs(record.timeMs) };

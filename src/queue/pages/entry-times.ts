@@ -49,6 +49,32 @@ export class EntryTimes extends StatePage {
     return [this.#timesMs[before] ?? 0, this.#timesMs[before + 1] ?? nowMs];
   }
 
+  /** The earliest and the latest time at which the entry can have arrived. Only for operators, because replicas know different ones. */
+  arrivalOf(entry: number, nowMs: number): readonly [fromMs: number, toMs: number] {
+    const recent = lastBefore(this.#recentEntries, entry);
+    if (recent !== -1) {
+      const fromMs = this.#recentMs[recent]!;
+      return [fromMs, this.#recentEntries[recent] === entry ? fromMs : Math.min(fromMs + RECENT_APART_MS, nowMs)];
+    }
+    const [fromMs, toMs] = this.spanOf(entry, nowMs);
+    const before = lastBefore(this.#entries, entry);
+    if (this.#entries[before] === entry) return [fromMs, fromMs];
+    return [fromMs, before === -1 || this.#mayHaveForgottenAfter(before) ? toMs : Math.min(fromMs + APART_MS, toMs)];
+  }
+
+  /**
+   * If no time was forgotten after a recorded one, all entries up to the next one arrived within `APART_MS`. The ages of every second time
+   * fall from that of the first one to at least twice `APART_MS`, so one of these steps is at most their geometric mean. `#forgetOne` leaves
+   * no wider gap for its age, and ages only grow. So a wider gap is a time in which the shard was idle.
+   */
+  #mayHaveForgottenAfter(i: number): boolean {
+    const times = this.#timesMs;
+    if (times.length < TIMES_MAX || i === times.length - 1) return false;
+    const lastMs = times.at(-1)!;
+    const widest = 1 - ((2 * APART_MS) / (lastMs - times[0]!)) ** (1 / (TIMES_MAX / 2 - 1));
+    return times[i + 1]! - times[i]! <= widest * (lastMs - times[i]!);
+  }
+
   /** Like `timeOf`, but accurate to a second for the last minutes. Only for operators. */
   exactTimeOf(entry: number): number | undefined {
     return this.#recentMs[lastBefore(this.#recentEntries, entry)] ?? this.timeOf(entry);

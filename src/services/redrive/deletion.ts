@@ -2,6 +2,7 @@ import { type MessagePosition, positionInQueue } from '../../broker/operators/pa
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
 import { removeFromPartitions } from '../../broker/operators/remove-messages.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
+import { addedDoubts, type Doubts, doubtTexts, NO_DOUBTS } from '../../http-api/doubts.ts';
 import type { RedriveRequest } from '../../service-definitions/requests/redrive-request.ts';
 import type { TakenMessage } from '../pump/ends.ts';
 import type { PumpState } from '../pump/pump-options.ts';
@@ -11,15 +12,19 @@ import { missedWarning } from './redrive-selection.ts';
 import { wantedPartitions } from './wanted-partitions.ts';
 import { wantedPositions } from './wanted-positions.ts';
 
-/** Deletes selected or matching messages of a queue. Repeated deletions have no effect, so the next worker starts again. */
+/**
+ * Deletes the messages of a queue that are selected, or that the filter certainly names. Repeated deletions have no effect, so the next worker
+ * starts again.
+ */
 export class Deletion extends TaskRun<TakenMessage> {
   readonly #request: RedriveRequest;
   readonly #deps: RedriveDependencies;
   #removed = 0;
+  #doubts = NO_DOUBTS;
 
   constructor(wanted: WantedTask, deps: RedriveDependencies) {
     super(wanted, deps);
-    this.#request = this.task.order.request as unknown as RedriveRequest;
+    this.#request = { ...(this.task.order.request as unknown as RedriveRequest), isCertain: true };
     this.#deps = deps;
     this.start();
   }
@@ -35,6 +40,10 @@ export class Deletion extends TaskRun<TakenMessage> {
   protected override warnings(end: 'done' | 'stopped' | 'failed' | undefined): readonly string[] {
     const { positions } = this.#request;
     return end === 'done' && positions !== undefined ? missedWarning(positions.length - (this.done ?? 0)) : [];
+  }
+
+  protected override notes(): readonly string[] {
+    return doubtTexts(this.#doubts, 'left');
   }
 
   /** `begin` waits for everything that is in progress. */
@@ -66,8 +75,11 @@ export class Deletion extends TaskRun<TakenMessage> {
 
   async *#positionsIn(queue: QueueRecord, mark: QueueMark): AsyncGenerator<readonly MessagePosition[]> {
     const deps = { ask: this.#deps.ask, answerTo: this.answerTo };
+    const doubted = (doubts: Doubts | undefined): void => {
+      this.#doubts = addedDoubts(this.#doubts, doubts);
+    };
     for (const [i, { queue: partition, isPart, request }] of wantedPartitions(queue, mark, this.#request).entries()) {
-      for await (const places of wantedPositions({ ...partition, isPart }, request, deps)) {
+      for await (const places of wantedPositions({ ...partition, isPart }, request, deps, doubted)) {
         yield queue.siblings === undefined
           ? places
           : places.map(place => ({ ...place, position: positionInQueue(i, place.position) }));

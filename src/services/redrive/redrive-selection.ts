@@ -1,6 +1,7 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { isPermanent } from '../../broker/operators/permanent-queues.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
+import { NO_DOUBTS } from '../../http-api/doubts.ts';
 import { withPastDeaths } from '../../message/death-headers.ts';
 import {
   type FirstLife,
@@ -46,6 +47,8 @@ export class RedriveSelection {
   #missed = 0;
   /** The number of messages that were deleted, because their jobs are cancelled. */
   cancelled = 0;
+  /** The numbers of moved messages that the filter names only perhaps. */
+  readonly doubts = { ...NO_DOUBTS };
 
   constructor(task: Pick<Task, 'vhost' | 'order'>, gateway: Pick<ClusterGateway, 'topology' | 'settings'>) {
     this.#request = task.order.request as unknown as RedriveRequest;

@@ -67,6 +67,11 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
   /** Sentences for operators, for this end of the task. Undefined: the task is still running. */
   protected abstract warnings(end: TaskEnd['state'] | undefined): readonly string[];
 
+  /** See `TaskEnd.notes`. */
+  protected notes(): readonly string[] {
+    return [];
+  }
+
   /** Finds out the progress of the task, and continues it. */
   protected abstract begin(): Promise<void>;
 
@@ -149,7 +154,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
 
   protected end(state: TaskEnd['state'], reason?: string): void {
     const endedMs = this.clock.wallMs();
-    this.#end = { state, reason, endedMs, done: this.done, remarks: this.warnings(state) };
+    this.#end = { state, reason, endedMs, done: this.done, remarks: this.warnings(state), notes: this.notes() };
     void this.#tellEnd(this.#end);
   }
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { failureReason, normalizeReason, REASON_BYTES_MAX } from '../../../src/message/failure-reason.ts';
+import { failureReason, normalizeReason, REASON_BYTES_MAX, reasonFilter } from '../../../src/message/failure-reason.ts';
 
 it('keeps what is said, and at most its first bytes, in whole characters', () => {
   expect(failureReason('  timeout\n')).toBe('timeout');
@@ -18,4 +18,24 @@ it.each([
 ])('leaves numbers and ids out of %j', (reason, alike) => {
   expect(normalizeReason(reason)).toBe(alike);
   expect(normalizeReason(alike)).toBe(alike);
+});
+
+const LONG = 'x '.repeat(200);
+
+it.each([
+  ['status 402', 'status 402', 'named'],
+  ['status 402', 'status 4020', 'similar'],
+  ['status 402 of order #', 'status 402 of order ORD-7', 'named'],
+  ['status 402 of order #', 'status 503 of order 7', 'similar'],
+  ['refused by #:443', 'refused by 10.0.0.7:443', 'named'],
+  ['refused by #:443', 'refused by 10.0.0.7:8443', 'similar'],
+  ['order #17', 'order #517', 'similar'],
+  ['order ##', 'order #517', 'named'],
+  ['fetch failed', 'fetch failed: refused', 'similar'],
+  ['fetch', 'fetch failed', undefined],
+  ['404 Not Found', '410 Not Found', undefined],
+  [`${LONG}declined`, `${LONG}timeout`, 'similar'],
+  [normalizeReason(LONG), `${LONG}timeout`, 'named'],
+])('compares the filter %j with the reason %j', (filter, reason, found) => {
+  expect(reasonFilter(filter)(reason)).toBe(found);
 });

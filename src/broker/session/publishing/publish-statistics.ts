@@ -1,6 +1,7 @@
 /** Counts the publishes of a session for operators, and finds those that `warren status` reports. No confirm depends on this file. */
 
 import { isCeleryTask } from '../../../message/job-name.ts';
+import { isFaultAnnouncement } from '../../../message/masstransit.ts';
 import type { MessageFields } from '../../../message/message-block.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { Publish } from '../../port/broker.ts';
@@ -25,7 +26,8 @@ export class PublishStatistics implements PublishListener {
     this.#traffic = traffic;
   }
 
-  routed({ exchange, routingKey, into, sequence, gone }: Publish, queues: number): void {
+  routed(publish: Publish, queues: number): void {
+    const { exchange, routingKey, into, sequence, gone } = publish;
     const traffic = this.#traffic;
     traffic.published++;
     if (sequence > 0) traffic.toConfirm++;
@@ -44,6 +46,7 @@ export class PublishStatistics implements PublishListener {
     // A reply to a client that has gone is no loss.
     const isReply = exchange === DEFAULT_EXCHANGE && routingKey.startsWith('amq.');
     if (fate === 'returned' || isReply || exchange.startsWith(OWN_EXCHANGES) || isCeleryBroadcast(exchange)) return;
+    if (isFaultAnnouncement(exchange) || this.#gateway.router.endsWithoutSubscribers(source, publish)) return;
     traffic.lost++;
     source.lost ??= new LostMessages();
     source.lost.add(routingKey, this.#options.wallMs());

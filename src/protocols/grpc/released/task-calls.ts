@@ -89,6 +89,7 @@ function taskRow({
   node,
   done,
   remarks,
+  notes = [],
   endedMs,
 }: TaskStatus): MessageInitShape<typeof JobSchema> {
   const { kind, queue, user, startedMs, total, to } = order;
@@ -100,7 +101,7 @@ function taskRow({
     user,
     state,
     total: BigInt(total),
-    remarks: [...remarks],
+    remarks: [...remarks, ...notes],
     startedAtMs: BigInt(Math.round(startedMs)),
     ...(to !== undefined && { to }),
     ...(reason !== undefined && { reason }),

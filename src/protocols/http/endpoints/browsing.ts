@@ -2,7 +2,7 @@ import { connectionId } from '../../../admin/lists/connection-id.ts';
 import { BROWSED_BODY_BYTES_MAX } from '../../../admin/messages/messages.ts';
 import { bodyBytesOf, parseMessagePosition, positionText } from '../../../admin/messages/queued-message.ts';
 import type { SessionAccess } from '../../../broker/access/session-access.ts';
-import type { QueuedMessageRow } from '../../../broker/operators/queued-message.ts';
+import { type QueuedMessageRow, queuedStateOf } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { lastDeathOf } from '../../../message/first-life.ts';
@@ -13,7 +13,7 @@ import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, type HttpResponse, ok } from '../requests/endpoint.ts';
-import { fields, optional, text, usually, whole } from '../requests/fields.ts';
+import { fields, flag, oneOf, optional, text, usually, whole } from '../requests/fields.ts';
 import { badRequest, notAuthorised, notFound, type Refusal, refusalOf } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { deathJson, payloadJson, progressJson, propertiesJson } from '../rows/message-row.ts';
@@ -77,16 +77,18 @@ const find = action(
   'user',
   async call => {
     const { vhost, name: queue } = shownQueue(call);
-    const { after, from_id: fromId, count, truncate } = call.body;
+    const { after, from_id: fromId, state, count, truncate } = call.body;
     const from = cursorIn(after, parseMessagePosition);
-    const request = { vhost, queue, from, fromId, count, bodyBytesMax: bytesToRead(truncate) };
-    const page = orRefuse(await call.management.messages.find(request, searchOrder(call.body)));
-    const { rows, free, held, looked, next } = page;
+    const request = { vhost, queue, from, fromId, state, count, bodyBytesMax: bytesToRead(truncate) };
+    const order = { ...searchOrder(call.body), isCertain: call.body.certain };
+    const page = orRefuse(await call.management.messages.find(request, order));
+    const { rows, free, held, looked, doubts, next } = page;
     return ok({
       messages: rows.map(row => messageJson(row, truncate)),
       free,
       held,
       looked,
+      doubts: doubts?.time || doubts?.reason ? doubts : undefined,
       next: next && positionText(next),
     });
   },
@@ -94,6 +96,8 @@ const find = action(
     ...SEARCH_FIELDS,
     after: optional(text),
     from_id: optional(text),
+    certain: optional(flag),
+    state: optional(oneOf('ready', 'unacked', 'resting')),
     count: usually(SHOWN_COUNT, whole(0)),
     truncate: usually(SHOWN_BYTES, whole(0)),
   }),
@@ -105,13 +109,14 @@ const listFailures = action('management', async (call: Call) => {
   const from = cursorIn(call.query.after, parseMessagePosition);
   const { groups, looked, next } = orRefuse(await call.management.messages.failures(vhost, name, from));
   return ok({
-    groups: groups.map(({ queue, reason, messages, firstMs, lastMs, isRetried }) => ({
+    groups: groups.map(({ queue, reason, messages, firstMs, lastMs, isRetried, exact }) => ({
       failed_in: queue,
       failure: reason,
       messages,
       first: firstMs && Math.round(firstMs),
       last: lastMs && Math.round(lastMs),
       retried: isRetried,
+      reasons: exact?.map(([failure, count]) => ({ failure, messages: count })),
     })),
     looked,
     next: next && positionText(next),
@@ -178,7 +183,7 @@ export function numberOf(query: Call['query'], name: string, usual: number, max:
 export const bytesToRead = (truncate: number): number => (truncate === 0 ? 0 : Math.max(truncate, NAME_WITHIN_BYTES));
 
 export function messageJson(row: QueuedMessageRow, truncate: number) {
-  const { isReady, restsUntilMs, returns, failure, progress, expiresMs, cameMs, status, result, block } = row;
+  const { restsUntilMs, returns, failure, progress, expiresMs, cameMs, status, result, block } = row;
   const { exchange, routingKey, properties, body } = decodeMessageBlock(block);
   const bodyBytes = bodyBytesOf(row);
   const known = decodeProperties(properties) ?? {};
@@ -187,7 +192,7 @@ export function messageJson(row: QueuedMessageRow, truncate: number) {
   const shown = body.subarray(0, truncate);
   return {
     position: positionText(row),
-    state: isReady ? 'ready' : restsUntilMs === undefined ? 'unacked' : 'resting',
+    state: queuedStateOf(row),
     rests_until: restsUntilMs && Math.ceil(restsUntilMs),
     redelivered: returns > 0,
     delivery_count: returns,
@@ -213,7 +218,8 @@ export const BROWSING = declared({
     GET: browse,
   },
   '/warren/queues/:vhost/:queue/find': {
-    about: 'Matching messages among the next thousands; with `count: 0`, their number: `free`, and `held` by consumers',
+    about:
+      'Matching messages among the next thousands; with `count: 0`, their number: `free`, and `held` by consumers; with `certain`, only those that a deletion would take',
     POST: find,
   },
   '/warren/queues/:vhost/:queue/failures': {

@@ -1,5 +1,6 @@
-import { countersNow, lengthsNow, QUEUE_TOTALS, ratesNow } from '../../../admin/lists/cluster-numbers.ts';
+import { backlogNow, countersNow, lengthsNow, QUEUE_TOTALS, ratesNow } from '../../../admin/lists/cluster-numbers.ts';
 import { type Counters, messageCounters } from '../../../admin/lists/counters.ts';
+import { isStream } from '../../../broker/arguments/queue-type.ts';
 import { exchangeTypeNames } from '../../../broker/exchange-types/exchange-type.ts';
 import { type ClusterState, isRunning, type MemberState } from '../../../broker/operators/cluster-state.ts';
 import { alarmsIn, type NodeFacts } from '../../../broker/operators/node-facts.ts';
@@ -82,15 +83,24 @@ const vhostsInSight = (call: Call): readonly { readonly vhost: string }[] =>
 const seesAll = (call: Call): boolean =>
   call.caller.has('monitoring') || vhostsInSight(call).length === call.management.topology.vhosts().length;
 
+/** RabbitMQ does not have this field. */
+const isBacklogAsked = ({ query }: Call): boolean => query.columns?.includes('messages_backlog') === true;
+
 function totalsOfCluster(call: Call, state: ClusterState) {
   const { management, clock } = call;
   const numbers = countersNow(state);
   const messages = pastOf(call, 'msg_rates', MESSAGE_STATS, numbers);
   const lengths = only(lengthsNow(state, management.past, clock.wallMs()), QUEUE_TOTALS);
+  const backlog = backlogNow(state, management.past, clock.wallMs());
   return {
     totals_of: 'cluster' as const,
     message_stats: counterFields(only(numbers, MESSAGE_STATS), ratesNow(state), messages),
-    queue_totals: counterFields(lengths, lengthRates(call), pastOf(call, 'lengths', QUEUE_TOTALS)),
+    queue_totals: {
+      ...counterFields(lengths, lengthRates(call), pastOf(call, 'lengths', QUEUE_TOTALS)),
+      ...(isBacklogAsked(call) &&
+        backlog !== undefined &&
+        counterFields({ messages_backlog: backlog }, {}, pastOf(call, 'lengths', ['messages_backlog']))),
+    },
   };
 }
 
@@ -99,7 +109,18 @@ async function totalsInSight(call: Call) {
   const queues = vhostsInSight(call).flatMap(({ vhost }) => management.topology.shownQueues(vhost));
   const sums = await sumsOf(management, queues, share.begin(), () => '');
   const { message_stats: stats, ...totals } = sums.get('') ?? NO_QUEUES;
-  return { totals_of: 'vhosts' as const, message_stats: stats, queue_totals: totals };
+  const streams =
+    isBacklogAsked(call) &&
+    (await sumsOf(
+      management,
+      queues.filter(queue => isStream(queue.arguments)),
+      share.begin(),
+      () => '',
+    ));
+  const backlog = streams && {
+    messages_backlog: Math.max(0, (totals.messages_ready ?? 0) - (streams.get('')?.messages_ready ?? 0)),
+  };
+  return { totals_of: 'vhosts' as const, message_stats: stats, queue_totals: { ...totals, ...backlog } };
 }
 
 async function objectTotals(call: Call, { nodes }: ClusterState) {

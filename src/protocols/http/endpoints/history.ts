@@ -1,3 +1,4 @@
+import { countsByName } from '../../../admin/messages/state-names.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
@@ -67,8 +68,16 @@ const replay = action(
     const { to, rate, dry_run: isDry, after: from } = body;
     const messages = keptOrder(body);
     if (isDry) {
-      const { found, undecided, next } = orRefuse(await management.kept.count({ vhost, queue, from }, messages));
-      return ok({ messages: found, undecided: undecided || undefined, next });
+      const { found, states, undecided, inexact, next } = orRefuse(
+        await management.kept.count({ vhost, queue, from }, messages),
+      );
+      return ok({
+        messages: found,
+        states: states && found > 0 ? countsByName(states) : undefined,
+        undecided: undecided || undefined,
+        inexact: inexact || undefined,
+        next,
+      });
     }
     const access = management.accessOf(caller.identity, vhost);
     const refused: BrokerError | undefined = access.publish('', to ?? queue);
@@ -99,7 +108,7 @@ export const HISTORY = declared({
   },
   '/warren/queues/:vhost/:queue/replay': {
     about:
-      'Replays past messages in a [bulk operation](use/dead-letters.md#bulk-operations); with `dry_run`, returns their number',
+      'Replays past messages in a [bulk operation](use/dead-letters.md#bulk-operations); with `dry_run`, returns their number, also by state',
     POST: replay,
   },
 });

@@ -94,6 +94,7 @@ const showQueue = action('management', async (call: Call) => {
   const row = {
     ...(sampled?.(record, told) ?? told),
     ...(hasFailed && { [DEAD_LETTERS]: true }),
+    failed_jobs: wanted?.has('failed_jobs') ? await call.management.failed.ofJobQueue(record) : undefined,
     // The broker does not count the messages from each exchange.
     incoming: [],
     head_message_timestamp: isTimed ? await headTimestamp(call, record, rowOf(record).counts?.ready) : null,

@@ -14,13 +14,14 @@ import { findQueue } from './queues.ts';
 
 /** The conditions for the messages of a task. Tasks of all kinds store them in the same way. */
 function soughtBy({ request }: TaskStatus['order']) {
-  const { where, beforeMs, afterMs, failure, ...others } = searchIn(request as MessageSearch);
+  const { where, beforeMs, afterMs, failure, isCertain: _, ...others } = searchIn(request as MessageSearch);
   const { positions } = request;
   return {
     ...others,
     where: where && { ...where },
     failure: failure?.reason,
     failed_in: failure?.queue,
+    exact: failure?.isExact,
     before: beforeMs && Math.round(beforeMs),
     after: afterMs && Math.round(afterMs),
     chosen: Array.isArray(positions) ? positions.length : undefined,
@@ -41,6 +42,7 @@ const taskJson = ({ vhost, id, order, endedMs, ...task }: TaskStatus) => ({
   done: task.done,
   total: order.total,
   remarks: [...task.remarks],
+  notes: task.notes?.length ? task.notes : undefined,
   started_at: Math.round(order.startedMs),
   ended_at: endedMs && Math.round(endedMs),
 });
@@ -92,9 +94,14 @@ const move = action(
     const { redrives } = call.management;
     const order = orderOf(call);
     if (!call.body.wait) return begun(call, orRefuse(await redrives.move(order)));
-    const { moved, left, problem } = orRefuse(await redrives.moveNow(order));
+    const { moved, left, notes, problem } = orRefuse(await redrives.moveNow(order));
     if (problem !== undefined && moved === 0) throw refusalOf(problem);
-    return ok({ moved, left, ...(problem === undefined ? {} : { problem: brokerErrorText(problem) }) });
+    return ok({
+      moved,
+      left,
+      ...(notes.length > 0 && { notes }),
+      ...(problem === undefined ? {} : { problem: brokerErrorText(problem) }),
+    });
   },
   fields({ to: text, wait: usually(true, flag), ...CHOICE }),
 );

@@ -30,6 +30,7 @@ export const KEPT_FIELDS = {
   match: SEARCH_FIELDS.match,
   not_done: optional(flag),
   states: optional(states),
+  without_states: optional(states),
   done_by: optional(text),
   without_polls: optional(flag),
 } as const;
@@ -44,6 +45,7 @@ export const keptOrder = (body: FieldValues<typeof KEPT_FIELDS>): KeptOrder => (
   match: body.match,
   notDone: body.not_done || undefined,
   states: body.states,
+  withoutStates: body.without_states,
   doneBy: body.done_by,
   withoutPolls: body.without_polls || undefined,
 });

@@ -73,7 +73,7 @@ function conditions(where: string): Conditions {
   if (parts.length > CONDITIONS_MAX)
     throw badRequest(`where has ${parts.length} conditions; at most ${CONDITIONS_MAX}`);
   const all = parts.map(part => {
-    const [, field, sign, wanted] = /^([\w.-]+)([=>])(.*)$/s.exec(part) ?? [];
+    const [, field, sign, wanted] = /^([\w.-]+)(!?=|>)(.*)$/s.exec(part) ?? [];
     const isNumber = /^-?\d{1,15}$/.test(wanted ?? '');
     if (field === undefined || wanted === undefined || (sign === '>' && !isNumber)) {
       throw badRequest(`where: '${part}' is not a condition such as consumers=0, messages>0 or type=stream`);
@@ -82,7 +82,7 @@ function conditions(where: string): Conditions {
     const holds = (row: object): boolean => {
       const value = valueAt(row, path);
       if (sign === '>') return Number(value ?? 0) > Number(wanted);
-      return isNumber ? Number(value ?? 0) === Number(wanted) : String(value ?? '') === wanted;
+      return (isNumber ? Number(value ?? 0) === Number(wanted) : String(value ?? '') === wanted) === (sign === '=');
     };
     return { path, holds };
   });

@@ -1,6 +1,6 @@
 import { parseInstant } from '../../../admin/messages/instant.ts';
 import type { SearchOrder } from '../../../admin/messages/search-order.ts';
-import { type Field, type FieldValues, number, object, oneOf, optional, text, usually } from './fields.ts';
+import { type Field, type FieldValues, flag, number, object, oneOf, optional, text, usually } from './fields.ts';
 import { badRequest } from './refusal.ts';
 
 const SECOND_MS = 1_000;
@@ -44,6 +44,7 @@ export const SEARCH_FIELDS = {
   match: optional(oneOf('part')),
   failure: optional(text),
   failed_in: optional(text),
+  exact: optional(flag),
 } as const;
 
 type Sought = FieldValues<typeof SEARCH_FIELDS>;
@@ -58,6 +59,7 @@ export const searchOrder = ({
   until: untilMs,
   failure,
   failed_in: failedIn,
+  exact: isExact,
   ...others
 }: Partial<Sought>): SearchOrder => ({
   ...others,
@@ -65,5 +67,5 @@ export const searchOrder = ({
   newerThanMs: milliseconds(newerThan),
   sinceMs,
   untilMs,
-  failure: failure === undefined && failedIn === undefined ? undefined : { reason: failure, queue: failedIn },
+  failure: failure === undefined && failedIn === undefined ? undefined : { reason: failure, queue: failedIn, isExact },
 });

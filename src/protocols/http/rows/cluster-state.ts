@@ -8,11 +8,12 @@ export function clusterJson(state: ClusterState, maySeeQueues: boolean) {
   const { stuckQueues, droppingQueues } = state;
   return {
     cluster: { id: cluster.id, name: cluster.name },
-    nodes: nodes.map(({ name, id, pid, up, address, diskAlarm, memoryAlarm, connections }) => ({
+    nodes: nodes.map(({ name, id, pid, up, downSinceMs, address, diskAlarm, memoryAlarm, connections }) => ({
       name,
       id,
       pid: pid ?? null,
       up,
+      downSinceMs,
       address,
       diskAlarm,
       memoryAlarm,

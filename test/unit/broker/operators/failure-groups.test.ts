@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { FailureGroups, failureKindOf } from '../../../../src/broker/operators/failure-groups.ts';
+import { FailureGroups } from '../../../../src/broker/operators/failure-groups.ts';
+import { FailureSums } from '../../../../src/http-api/failure-sums.ts';
 import type { FieldTable, FieldValue } from '../../../../src/message/field-table.ts';
 
 const headersOf = (texts: Readonly<Record<string, string>>): FieldTable =>
@@ -41,7 +42,30 @@ it('keeps a bounded number of groups, and counts all others together', () => {
   });
 });
 
-it('tells the kind of a failure, and of a message that never failed none', () => {
-  expect(failureKindOf(dead('rejected', 'no IBAN 12'))).toEqual({ queue: 'jobs', reason: 'no IBAN #' });
-  expect(failureKindOf(undefined)).toBeUndefined();
+it('lists the commonest exact reasons of a group, also over several answers', () => {
+  const groups = new FailureGroups();
+  const said = [402, 503, 503, 402, 503, 1, 2, 3, 4].map(status => `status ${status}`);
+  for (const reason of [...said, 'no IBAN']) groups.addDead(dead('rejected', reason), undefined);
+  expect(groups.all.map(({ exact }) => exact?.slice(0, 2))).toEqual([
+    [
+      ['status 503', 3],
+      ['status 402', 2],
+    ],
+    undefined,
+  ]);
+  const sums = new FailureSums();
+  const reasons = groups.all[0]!.exact!.map(([failure, messages]) => ({ failure, messages }));
+  const group = { failed_in: 'jobs', failure: 'status #', messages: 9, retried: false, reasons };
+  sums.add(group);
+  sums.add({ ...group, messages: 2, reasons: [{ failure: 'status 402', messages: 2 }] });
+  expect(sums.groups).toEqual([
+    {
+      ...group,
+      messages: 11,
+      reasons: [
+        { failure: 'status 402', messages: 4 },
+        { failure: 'status 503', messages: 3 },
+      ],
+    },
+  ]);
 });

@@ -1,10 +1,12 @@
 import { expect, it } from 'vitest';
 import {
+  type Doubt,
   isSearch,
   type MessageSearch,
   messageMatcher,
   type SoughtMessage,
 } from '../../../../src/broker/operators/message-search.ts';
+import { withoutUnchecked } from '../../../../src/broker/operators/queued-message.ts';
 import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { deadLetterOf } from '../../../../src/message/death-headers.ts';
 import type { FieldTable } from '../../../../src/message/field-table.ts';
@@ -31,12 +33,12 @@ function letterOf(published: BasicProperties): SoughtMessage {
     failure: { worker: 'worker-7', reason: 'Timeout at bank 0815' },
   });
   const body = [utf8Encode('sum: '), utf8Encode('12')];
-  return { routingKey, properties: decodeProperties(properties)!, body, cameMs: CAME_MS };
+  return { routingKey, properties: decodeProperties(properties)!, body, arrival: [CAME_MS, CAME_MS] };
 }
 
 const LETTER = letterOf(PUBLISHED);
 
-it.each<[string, MessageSearch, boolean]>([
+it.each<[string, MessageSearch, boolean | Doubt]>([
   ['a header with its value', { where: { customer: '4711' } }, true],
   ['all of its headers', { where: { customer: '4711', shop: 'south' } }, false],
   ['a part of a value', { where: { customer: '471' } }, false],
@@ -54,9 +56,13 @@ it.each<[string, MessageSearch, boolean]>([
   ['the key that it was published with', { key: '*.card' }, true],
   ['another key', { key: 'card' }, false],
   ['an earlier death', { beforeMs: DIED_MS }, false],
-  ['a death until now', { beforeMs: DIED_MS + 1 }, true],
+  ['a death before a time in its second', { beforeMs: DIED_MS + 1 }, 'time'],
+  ['a death until now', { beforeMs: DIED_MS + 1_000 }, true],
   ['a death since then', { afterMs: DIED_MS }, true],
-  ['a later death', { afterMs: DIED_MS + 1 }, false],
+  ['a later death', { afterMs: DIED_MS + 1_000 }, false],
+  ['its reason', { failure: { reason: 'Timeout at bank 0815' } }, true],
+  ['another number', { failure: { reason: 'Timeout at bank 7' } }, 'reason'],
+  ['exactly another number', { failure: { reason: 'Timeout at bank 7', isExact: true } }, false],
   ['why it died', { reason: 'rejected' }, true],
   ['another reason', { reason: 'expired' }, false],
   ['a text over the parts of its body', { text: ': 1' }, true],
@@ -89,9 +95,26 @@ it('takes the time at which it came for that of a death which x-death does not h
     false,
   ]);
   const dated = { ...LETTER, properties: { ...PUBLISHED, timestamp: 1_000n } };
-  expect(messageMatcher({ beforeMs: DIED_MS + 1 })(dated)).toBe(true);
+  expect(messageMatcher({ beforeMs: DIED_MS + 1_000 })(dated)).toBe(true);
 });
 
 it('means all messages without anything to look for', () => {
   expect([isSearch({}), isSearch({ where: {} }), messageMatcher({})(LETTER)]).toEqual([false, false, true]);
+});
+
+it.each<[MessageSearch, object | undefined]>([
+  [
+    { isCertain: true, beforeMs: 1 },
+    { time: 2, reason: 0 },
+  ],
+  [
+    { isCertain: true, failure: { reason: 'status 402' } },
+    { time: 0, reason: 2 },
+  ],
+  [{ failure: { reason: 'status 402', isExact: true } }, { time: 0, reason: 2 }],
+  [{ isCertain: true, failure: { reason: 'status #' } }, undefined],
+  [{ beforeMs: 1, failure: { reason: 'status 402' } }, undefined],
+])('trusts a leader of release 0.8.0 only with a search that it understands: %j', (search, doubts) => {
+  const page = withoutUnchecked({ rows: [], free: 2, held: 0, looked: 5, next: undefined }, search);
+  expect([page.free, page.doubts]).toEqual([doubts ? 0 : 2, doubts]);
 });
