@@ -136,6 +136,29 @@ it('is there for work queues that keep one, which get their messages again', asy
   await other.getByText("queue 'plain' has no history").waitFor();
 });
 
+it('replays with the filter on the screen, and leaves out jobs that still wait, unless asked', async () => {
+  await test.asClient(async channel => {
+    await channel.assertQueue('owed', { arguments: { 'x-history-max-age': '1h', 'x-track': '1h' } });
+    const send = (id: string) => channel.sendToQueue('owed', Buffer.from(id), { messageId: id });
+    for (const id of ['paid-1', 'other']) send(id);
+    await channel.waitForConfirms();
+    await channel.purgeQueue('owed');
+    send('paid-2');
+    await channel.waitForConfirms();
+  });
+  const page = await test.open('/queues/%2F/owed?tab=history');
+  await page.getByText('3 found among 3').waitFor();
+  await page.getByLabel('Text in the body').fill('paid');
+  await press(page, 'Replay all that match…');
+  await page.getByText('1 job still waits or runs, and would run twice.').waitFor();
+  await page.getByLabel('Also replay this job').check();
+  await page.getByRole('button', { name: 'Replay 2', exact: true }).waitFor();
+  await page.getByLabel('Also replay this job').uncheck();
+  await press(page, 'Replay 1');
+  await page.getByRole('region', { name: 'Bulk operations' }).getByText('1 of 1').waitFor();
+  expect(await test.ready('owed')).toBe(2);
+});
+
 it('shows how past jobs ended, finds the failed ones, and draws the time for a job', async () => {
   await test.asClient(async channel => {
     await channel.deleteQueue('payments');

@@ -202,7 +202,7 @@ async function showsLostNode(page: Page, cluster: DevCluster): Promise<Criterion
   await page.getByText('node warren-2 does not answer').waitFor();
   const seenMs = nowMs() - startMs;
   await page.getByRole('link', { name: 'Nodes and shards' }).click();
-  await page.getByText('does not answer', { exact: true }).waitFor();
+  await page.getByText(/^It has been down since \d/).waitFor();
   await picture(page, 'lost-node');
   return note('a lost node is seen after, ms', seenMs);
 }

@@ -22,6 +22,7 @@ export function App() {
   const [isOver, setOver] = useState(false);
   const [isAsked, setAsked] = useState(false);
   const [problem, setProblem] = useState('');
+  const [outage, setOutage] = useState('');
   const [theme] = useKept('theme');
   useEffect(() => {
     document.documentElement.dataset.theme = theme;
@@ -45,7 +46,9 @@ export function App() {
   const lookWhoIsThere = async (): Promise<void> => {
     try {
       enter(await api('GET', 'warren/session'));
-    } catch {
+    } catch (error) {
+      // The login page says so as long as the node cannot serve it.
+      setOutage(error instanceof ApiError && error.status === 503 ? error.message : '');
       setOver(true);
     }
   };
@@ -58,7 +61,8 @@ export function App() {
         enter(await api('GET', 'warren/session'));
       } catch (error) {
         const isAnonymous = error instanceof ApiError && error.status === 401 && keptToken() === undefined;
-        if (!isAnonymous) setProblem(refused || textOf(error));
+        if (error instanceof ApiError && error.status === 503) setOutage(error.message);
+        else if (!isAnonymous) setProblem(refused || textOf(error));
       }
       setAsked(true);
     };
@@ -75,7 +79,7 @@ export function App() {
   }, [isLoggedOut]);
 
   if (!isAsked) return null;
-  if (user === undefined) return <SignIn problem={problem} onUser={enter} />;
+  if (user === undefined) return <SignIn problem={problem} outage={outage} onUser={enter} />;
   return (
     <UserContext.Provider value={user}>
       <div key={user.name} hidden={isOver}>
@@ -84,13 +88,13 @@ export function App() {
         </Frame>
         <Notices />
       </div>
-      {isOver && <SignInAgain onUser={enter} />}
+      {isOver && <SignInAgain outage={outage} onUser={enter} />}
     </UserContext.Provider>
   );
 }
 
 /** A dialog over the page, which keeps the text in its fields. */
-function SignInAgain({ onUser }: { readonly onUser: (user: Session) => void }) {
+function SignInAgain({ outage, onUser }: { readonly outage: string; readonly onUser: (user: Session) => void }) {
   const element = useRef<HTMLDialogElement>(null);
   const show = (): void => element.current?.showModal();
   useEffect(show, []);
@@ -102,7 +106,7 @@ function SignInAgain({ onUser }: { readonly onUser: (user: Session) => void }) {
       onCancel={event => event.preventDefault()}
       onClose={show}
     >
-      <SignIn problem="Your session has ended. Your input is still there." onUser={onUser} />
+      <SignIn problem="Your session has ended. Your input is still there." outage={outage} onUser={onUser} />
     </dialog>
   );
 }

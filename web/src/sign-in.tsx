@@ -15,13 +15,17 @@ const REFUSALS: Readonly<Record<string, string>> = {
 interface SignInProps {
   /** The error of the last login. */
   readonly problem: string;
+  /** Why the node serves no logins at present, or empty. */
+  readonly outage: string;
   readonly onUser: (user: Session) => void;
 }
 
-export function SignIn({ problem: earlier, onUser }: SignInProps) {
+export function SignIn({ problem: earlier, outage, onUser }: SignInProps) {
   const [username, setUsername] = useState('');
   const [password, setPassword] = useState('');
   const [problem, setProblem] = useState(earlier);
+  // The refusal of a login during an outage ends with it.
+  useEffect(() => () => setProblem(shown => (shown === outage ? '' : shown)), [outage]);
   const [isRunning, setRunning] = useState(false);
   const submit = async (event: Event): Promise<void> => {
     event.preventDefault();
@@ -55,9 +59,9 @@ export function SignIn({ problem: earlier, onUser }: SignInProps) {
           onChange={setPassword}
           autoComplete="current-password"
         />
-        {problem !== '' && (
+        {(outage || problem) !== '' && (
           <p class="problem" role="alert">
-            {problem}
+            {outage || problem}
           </p>
         )}
         <button type="submit" class="primary" disabled={isRunning}>

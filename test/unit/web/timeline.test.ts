@@ -25,7 +25,7 @@ const titles = (state: Omit<JobState, 'queue'>, ...copies: FoundMessage[]): stri
 
 it('numbers the attempts that the queue still remembers', () => {
   const state = { state: 'running', since: 9_000, attempts: 7, failed_attempts: [{ at: 8_000, took_ms: 40 }] };
-  expect(titles(state)).toEqual(['Attempt 6 failed after 40 ms', 'Attempt 7 in progress']);
+  expect(titles(state)).toEqual(['Attempt 6 failed after 40 ms', 'Attempt 7 is running']);
 });
 
 it('begins with the publish, although a queue only estimates its time', () => {

@@ -1,6 +1,7 @@
 import { type Answer, type Method, type Names, type Path, at as pathAt } from '../../../src/http-api/paths.ts';
 import { heardTime } from './clock.ts';
 import { capitalized } from './format.ts';
+import { majorityText } from './majority.ts';
 import { tokenHeader } from './token.ts';
 
 /** The node refused the request or did not answer. */
@@ -147,7 +148,7 @@ function refusal(path: string, status: number, text: string): ApiError {
   if (status === 401) return new ApiError(status, reason || 'Sign in first.');
   if (status === 404 && (reason === '' || reason === 'Not Found'))
     return new ApiError(status, 'Not found. It may have been deleted.');
-  return new ApiError(status, reason || `The node answered ${status}.`);
+  return new ApiError(status, majorityText(reason) || reason || `The node answered ${status}.`);
 }
 
 export const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

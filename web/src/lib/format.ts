@@ -55,13 +55,16 @@ export const roughly = (ms: number): string => duration(ms).split(' ', 2).join('
 
 export const ago = (atMs: number): string => `${duration(now() - atMs)} ago`;
 
-const DATE_TIME = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
+const DATE_TIME = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium', timeStyle: 'long' });
 
-/** The only format of dates in the web UI, in the browser's time zone: `26 Dec 2026, 14:05:09`. */
+/** The only format of dates in the web UI, in the browser's time zone: `26 Dec 2026, 14:05:09 CET`. */
 export function dateTime(atMs: number): string {
   // The timestamp of a message can be any number.
   return Number.isNaN(new Date(atMs).getTime()) ? 'an invalid date' : DATE_TIME.format(atMs);
 }
+
+/** The browser's time zone, such as `Europe/Berlin`. */
+export const TIME_ZONE = DATE_TIME.resolvedOptions().timeZone;
 
 /** A time in a sentence of the node. The word before it tells it from a name that looks like a time. */
 const TIME_IN_TEXT = /(?<=\b(?:since|until|than|at|to|from|before|after|for) )\d{4}-\d\d-\d\dT[\d:.]{8,12}Z/g;

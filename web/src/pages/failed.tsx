@@ -47,7 +47,13 @@ export function FailedPage() {
               ))}
             </>
           ) : (
-            <FoundIn key={`${JSON.stringify(search)} ${turn}`} queues={queues} search={search} onMoved={reload} />
+            <FoundIn
+              key={`${JSON.stringify(search)} ${turn}`}
+              queues={queues}
+              search={search}
+              typed={searchOf(draft.typed)}
+              onMoved={reload}
+            />
           )}
         </section>
       )}
@@ -109,11 +115,12 @@ const FailedQueues = ({ of }: { readonly of: readonly FailedRow[] }) => (
 interface FoundInProps {
   readonly queues: readonly FailedRow[];
   readonly search: Search;
+  readonly typed: Search | undefined;
   readonly onMoved: () => void;
 }
 
 /** Searches one queue at a time, so that the load is never higher than for one queue. */
-function FoundIn({ queues: now, search, onMoved }: FoundInProps) {
+function FoundIn({ queues: now, search, typed, onMoved }: FoundInProps) {
   // The queues at the start of the search. A queue that is empty by now still shows its results.
   const [queues] = useState(now);
   const [done, setDone] = useState(0);
@@ -124,6 +131,7 @@ function FoundIn({ queues: now, search, onMoved }: FoundInProps) {
           key={`${queue.vhost} ${queue.name}`}
           queue={queue}
           search={search}
+          typed={typed}
           onMoved={onMoved}
           onLooked={() => setDone(before => Math.max(before, i + 1))}
         />

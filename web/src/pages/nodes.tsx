@@ -5,6 +5,7 @@ import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
 import { type Period, PeriodChoice, periodQuery, usePeriod } from '../parts/period.tsx';
 import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
+import { downSinceText } from './nodes/down-since.ts';
 import { Resources } from './nodes/resources.tsx';
 import { Standbys } from './nodes/standbys.tsx';
 import { Standing } from './nodes/standing.tsx';
@@ -29,7 +30,11 @@ export function NodesPage() {
     <Page>
       <Heading
         title="Nodes and shards"
-        note={`${status.nodes.filter(({ up }) => up).length} of ${plural(status.nodes.length, 'node')} up`}
+        note={
+          error !== undefined
+            ? undefined
+            : `${status.nodes.filter(({ up }) => up).length} of ${plural(status.nodes.length, 'node')} up`
+        }
       >
         <PeriodChoice period={period} />
       </Heading>
@@ -41,14 +46,15 @@ export function NodesPage() {
           <a href={href(['feature-flags'])}>Versions</a>
         </p>
       )}
-      <section class="nodes">
-        {status.nodes.map(({ name, up, address }) => {
+      <section class={error === undefined ? 'nodes' : 'nodes outdated'}>
+        {status.nodes.map(({ name, up, downSinceMs, address }) => {
           const member = members?.find(one => one.name === name);
           return (
             <NodeCard
               key={name}
               name={name}
               isUp={up}
+              downSinceMs={downSinceMs}
               address={address}
               zone={member?.zone ?? ''}
               slow={member?.slow ?? ''}
@@ -70,6 +76,7 @@ export function NodesPage() {
 interface NodeCardProps {
   readonly name: string;
   readonly isUp: boolean;
+  readonly downSinceMs: number | undefined;
   readonly address: string;
   readonly zone: string;
   readonly slow: string;
@@ -80,7 +87,19 @@ interface NodeCardProps {
   readonly standing: ComponentChildren;
 }
 
-function NodeCard({ name, isUp, address, zone, slow, row, period, leads, ports, standing }: NodeCardProps) {
+function NodeCard({
+  name,
+  isUp,
+  downSinceMs,
+  address,
+  zone,
+  slow,
+  row,
+  period,
+  leads,
+  ports,
+  standing,
+}: NodeCardProps) {
   const stopping = row?.stopping;
   return (
     <article class={isUp ? 'node' : 'node down'}>
@@ -93,8 +112,8 @@ function NodeCard({ name, isUp, address, zone, slow, row, period, leads, ports, 
       {stopping && stopping.waits_for.length > 0 && <p>It waits for {stopping.waits_for.join(', ')}.</p>}
       {!isUp && (
         <p>
-          The other nodes continue without it as long as they are the majority. Start it again on <code>{address}</code>
-          ; it catches up by itself.
+          It has been down {downSinceText(downSinceMs)}. The other nodes continue without it as long as they are the
+          majority. Start it again on <code>{address}</code>; it catches up by itself.
         </p>
       )}
       {isUp && row !== undefined && (

@@ -12,13 +12,17 @@ import { PeriodChoice, periodQuery, usePeriod } from '../parts/period.tsx';
 import { Count, Figure, Heading, Outdated, Page, Rate, Waiting } from '../parts/small.tsx';
 import { Tasks } from '../parts/tasks.tsx';
 import { LOST } from './exchanges.tsx';
+import { downSinceText } from './nodes/down-since.ts';
 import { Standbys } from './nodes/standbys.tsx';
 import { Health } from './overview/health.tsx';
 
+/** The content of a stream waits for nobody. */
+const BACKLOG = LENGTHS.map(line => (line.field === 'messages_ready' ? { ...line, field: 'messages_backlog' } : line));
+
 /** The node has samples of many more counters. */
 const COLUMNS = [
-  'product_version,totals_of,object_totals,queue_totals.messages',
-  ...LENGTHS.map(({ field }) => `queue_totals.${field},queue_totals.${field}_details`),
+  'product_version,totals_of,object_totals,queue_totals.messages,queue_totals.messages_ready',
+  ...BACKLOG.map(({ field }) => `queue_totals.${field},queue_totals.${field}_details`),
   ...RATES.map(({ field }) => `message_stats.${field}_details`),
   'message_stats.drop_unroutable_details.rate,message_stats.drop_unroutable_details.measured',
 ].join();
@@ -29,7 +33,7 @@ export function OverviewPage() {
   const { data, error } = usePolled(`overview?${periodQuery(period, 'lengths', 'msg_rates')}&columns=${COLUMNS}`);
   const { data: attention, error: unknown, reload } = usePolled('warren/attention');
   const { data: nodes } = usePolled(isMonitor(user) ? 'nodes' : undefined);
-  const lengths = useMemo(() => sampledLines(data?.queue_totals, LENGTHS, 'level', period), [data]);
+  const lengths = useMemo(() => sampledLines(data?.queue_totals, BACKLOG, 'level', period), [data]);
   const rates = useMemo(() => sampledLines(data?.message_stats, RATES, 'growth', period), [data]);
   if (data === undefined)
     return (
@@ -50,15 +54,19 @@ export function OverviewPage() {
       </Heading>
       <Outdated error={error} />
       <Health
-        attention={attention}
-        problem={unknown?.message}
+        attention={unknown === undefined ? attention : undefined}
+        problem={error === undefined ? unknown?.message : undefined}
         nodes={nodes}
         isAll={isMonitor(user)}
         onChange={reload}
       />
       <Tasks />
       <section class="figures" aria-label="Now">
-        <Figure label="Ready" value={count(ready)} href={href(['queues'], { sort: 'messages_ready', desc: '1' })} />
+        <Figure
+          label="Ready"
+          value={count(totals.messages_backlog)}
+          href={href(['queues'], { only: 'type!=stream', sort: 'messages_ready', desc: '1' })}
+        />
         <Figure
           label="Unacknowledged"
           value={count(unacked)}
@@ -102,7 +110,7 @@ export function OverviewPage() {
 
 function LongestQueues() {
   const path =
-    'queues?page=1&page_size=6&sort=messages&sort_reverse=true&columns=vhost,name,messages,consumers,message_stats.publish_details,message_stats.deliver_get_details';
+    'queues?page=1&page_size=6&sort=messages&sort_reverse=true&where=type!=stream&columns=vhost,name,messages,consumers,message_stats.publish_details,message_stats.deliver_get_details';
   const { data, error } = usePolled(path);
   // The node keeps the order for some seconds, but returns current numbers.
   const rows = data?.items
@@ -149,6 +157,11 @@ function LongestQueues() {
   );
 }
 
+function DownSince({ name }: { readonly name: string }) {
+  const node = usePolled('warren/cluster').data?.nodes.find(one => one.name === name);
+  return node === undefined || node.up ? null : <small>{downSinceText(node.downSinceMs)}</small>;
+}
+
 const Nodes = ({ nodes }: { readonly nodes: readonly NodeRow[] }) => (
   <section class="panel">
     <h2>
@@ -180,7 +193,13 @@ const Nodes = ({ nodes }: { readonly nodes: readonly NodeRow[] }) => (
                 </>
               ) : (
                 <td colSpan={4} class="number bad">
-                  {stopping ? 'stopping' : 'does not answer'}
+                  {stopping ? (
+                    'stopping'
+                  ) : (
+                    <>
+                      does not answer <DownSince name={nodeName(name)} />
+                    </>
+                  )}
                 </td>
               )}
             </tr>

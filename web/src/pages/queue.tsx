@@ -20,6 +20,7 @@ import { Consumers } from './queue/consumers.tsx';
 import { Explanation } from './queue/explanation.tsx';
 import { LongestGroups } from './queue/groups.tsx';
 import { History } from './queue/history.tsx';
+import { IsJobQueue, JobFigures } from './queue/job-figures.tsx';
 import { Leases } from './queue/leases.tsx';
 import { RedriveMessages } from './queue/message-tasks.tsx';
 import { Messages } from './queue/messages.tsx';
@@ -58,7 +59,7 @@ export function QueuePage({ vhost, name }: QueueProps) {
   const path = `${at('queues/:vhost/:queue', vhost, name)}?${periodQuery(period, 'lengths', 'msg_rates')}` as const;
   const { data: queue, error, reload } = usePolled(path);
   // The node sends this field only on request.
-  const { data: failed } = usePolled(`${at('queues/:vhost/:queue', vhost, name)}?columns=has_dead_letters`);
+  const { data: failed } = usePolled(`${at('queues/:vhost/:queue', vhost, name)}?columns=has_dead_letters,failed_jobs`);
   if (queue === undefined || error?.status === 404) {
     return (
       <Page>
@@ -92,74 +93,86 @@ export function QueuePage({ vhost, name }: QueueProps) {
     ...item('purge', 'Purge…', !isStream && may.read, true),
     ...item('delete', 'Delete…', may.configure, true),
   ];
+  const failedJobs = failed?.failed_jobs;
   return (
-    <Page>
-      <Heading title={<QueueTitle vhost={vhost} name={name} />} note={<QueueMarks queue={queue} />}>
-        {mayMove && hasFailed && (queue.messages_ready ?? 0) > 0 && button('redrive', 'Send all back…', 'primary wide')}
-        {mayPublish && button('publish', 'Publish…')}
-        {mayMove && button('move', 'Move…')}
-        {may.configure && <PauseButton queue={queue} onDone={reload} />}
-        <Menu title="More" items={items} />
-      </Heading>
-      <Outdated error={error} />
-      {queue.state === 'down' && (
-        <p class="problem">
-          The leader of this queue does not answer; the queue fails over to another node within seconds.{' '}
-          <a href={href(['nodes'])}>Nodes</a>
-        </p>
-      )}
-      <section class="figures" aria-label="Now">
-        <Figure label="Ready" value={count(queue.messages_ready)} />
-        {queue.messages_behind !== undefined && (
-          <Figure label="Available" value={count((queue.messages_ready ?? 0) - queue.messages_behind)} />
+    <IsJobQueue.Provider value={failedJobs !== undefined}>
+      <Page>
+        <Heading title={<QueueTitle vhost={vhost} name={name} />} note={<QueueMarks queue={queue} />}>
+          {mayMove &&
+            hasFailed &&
+            (queue.messages_ready ?? 0) > 0 &&
+            button('redrive', 'Send all back…', 'primary wide')}
+          {mayPublish && button('publish', 'Publish…')}
+          {mayMove && button('move', 'Move…')}
+          {may.configure && <PauseButton queue={queue} onDone={reload} />}
+          <Menu title="More" items={items} />
+        </Heading>
+        <Outdated error={error} />
+        {queue.state === 'down' && (
+          <p class="problem">
+            The leader of this queue does not answer; the queue fails over to another node within seconds.{' '}
+            <a href={href(['nodes'])}>Nodes</a>
+          </p>
         )}
-        <Figure label="Unacknowledged" value={count(queue.messages_unacknowledged)} />
-        {queue.messages_resting !== undefined && <Figure label="Delayed" value={count(queue.messages_resting)} />}
-        {queue.waiting_since !== undefined && (
-          <Figure label="Oldest message" value={duration(now() - Date.parse(queue.waiting_since))} />
-        )}
-        <Figure label="Size" value={bytes(queue.message_bytes)} />
-        <Figure label="Consumers" value={count(queue.consumers)} />
-        <Figure label="Published" value={perSecond(rateOf(stats, 'publish'))} />
-        <Figure label="Delivered" value={perSecond(rateOf(stats, 'deliver_get'))} />
-        <Figure label="Acknowledged" value={perSecond(rateOf(stats, 'ack'))} />
-      </section>
-      <Why queue={queue} onRate={may.configure ? () => setOpened('rate') : undefined} />
-      <Explanation vhost={vhost} name={name} />
-      <Tasks of={{ vhost, name }} />
-      <Tabs tabs={TABS.filter(([tab]) => isOpen(tab))} />
-      {(query.tab ?? '') === '' && (
-        <>
-          <PeriodChoice period={period} ageMax={HISTORY_SECONDS} />
-          <QueueCharts queue={queue} period={period} />
-          <Numbers queue={queue} />
-          {queue.parts !== undefined && <Partitions parts={queue.parts} />}
-          {'x-group-header' in queue.arguments && may.look && <LongestGroups vhost={vhost} name={name} />}
-          {may.look && !isStream && <Releases vhost={vhost} name={name} mayChange={may.configure} />}
-          {may.look && (queue.messages_unacknowledged ?? 0) > 0 && (
-            <Leases vhost={vhost} name={name} mayChange={may.configure} />
+        <section class="figures" aria-label="Now">
+          {failedJobs === undefined ? (
+            <Figure label={isStream ? 'Stored' : 'Ready'} value={count(queue.messages_ready)} />
+          ) : (
+            <JobFigures queue={queue} failed={failedJobs} mayLook={may.look} />
           )}
-          <Consumers of={queue} />
-          <Bindings vhost={vhost} name={name} mayBind={may.write} />
-        </>
-      )}
-      {query.tab === 'messages' && searchOf(query) === undefined && hasFailed && (
-        <section class="panel">
-          <Failures queue={queue} onMoved={reload} />
+          {queue.messages_behind !== undefined && (
+            <Figure label="Available" value={count((queue.messages_ready ?? 0) - queue.messages_behind)} />
+          )}
+          {failedJobs === undefined && <Figure label="Unacknowledged" value={count(queue.messages_unacknowledged)} />}
+          {failedJobs === undefined && queue.messages_resting !== undefined && (
+            <Figure label="Delayed" value={count(queue.messages_resting)} />
+          )}
+          {queue.waiting_since !== undefined && (
+            <Figure label="Oldest message" value={duration(now() - Date.parse(queue.waiting_since))} />
+          )}
+          <Figure label="Size" value={bytes(queue.message_bytes)} />
+          <Figure label="Consumers" value={count(queue.consumers)} />
+          <Figure label="Published" value={perSecond(rateOf(stats, 'publish'))} />
+          <Figure label="Delivered" value={perSecond(rateOf(stats, 'deliver_get'))} />
+          <Figure label="Acknowledged" value={perSecond(rateOf(stats, 'ack'))} />
         </section>
-      )}
-      {query.tab === 'messages' && (
-        <Messages queue={queue} mayMove={mayMove} mayDelete={!isStream && may.read} onMoved={reload} />
-      )}
-      {query.tab === 'history' && <History queue={queue} mayReplay={may.read && mayPublish} onReplay={reload} />}
-      {query.tab === 'settings' && <Settings queue={queue} />}
-      {opened === 'publish' && <Publish vhost={vhost} exchange="" routingKey={name} {...dialog} />}
-      {opened === 'move' && <MoveMessages {...dialog} />}
-      {opened === 'redrive' && <RedriveMessages {...dialog} />}
-      {opened === 'rate' && <SetRate {...dialog} />}
-      {opened === 'purge' && <PurgeQueue {...dialog} />}
-      {opened === 'delete' && <DeleteQueue {...dialog} />}
-    </Page>
+        <Why queue={queue} onRate={may.configure ? () => setOpened('rate') : undefined} />
+        <Explanation vhost={vhost} name={name} />
+        <Tasks of={{ vhost, name }} />
+        <Tabs tabs={TABS.filter(([tab]) => isOpen(tab))} />
+        {(query.tab ?? '') === '' && (
+          <>
+            <PeriodChoice period={period} ageMax={HISTORY_SECONDS} />
+            <QueueCharts queue={queue} period={period} />
+            <Numbers queue={queue} />
+            {queue.parts !== undefined && <Partitions parts={queue.parts} />}
+            {'x-group-header' in queue.arguments && may.look && <LongestGroups vhost={vhost} name={name} />}
+            {may.look && !isStream && <Releases vhost={vhost} name={name} mayChange={may.configure} />}
+            {may.look && (queue.messages_unacknowledged ?? 0) > 0 && (
+              <Leases vhost={vhost} name={name} mayChange={may.configure} />
+            )}
+            <Consumers of={queue} />
+            <Bindings vhost={vhost} name={name} mayBind={may.write} />
+          </>
+        )}
+        {query.tab === 'messages' && searchOf(query) === undefined && hasFailed && (
+          <section class="panel">
+            <Failures queue={queue} onMoved={reload} />
+          </section>
+        )}
+        {query.tab === 'messages' && (
+          <Messages queue={queue} mayMove={mayMove} mayDelete={!isStream && may.read} onMoved={reload} />
+        )}
+        {query.tab === 'history' && <History queue={queue} mayReplay={may.read && mayPublish} onReplay={reload} />}
+        {query.tab === 'settings' && <Settings queue={queue} />}
+        {opened === 'publish' && <Publish vhost={vhost} exchange="" routingKey={name} {...dialog} />}
+        {opened === 'move' && <MoveMessages {...dialog} />}
+        {opened === 'redrive' && <RedriveMessages {...dialog} />}
+        {opened === 'rate' && <SetRate {...dialog} />}
+        {opened === 'purge' && <PurgeQueue {...dialog} />}
+        {opened === 'delete' && <DeleteQueue {...dialog} />}
+      </Page>
+    </IsJobQueue.Provider>
   );
 }
 

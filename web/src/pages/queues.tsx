@@ -37,6 +37,7 @@ const ONLY = [
   ['messages_dlx>0', 'With unsent dead letters'],
   ['has_dead_letters=true', 'Dead-letter queues with messages'],
   ['type=stream', 'Streams'],
+  ['type!=stream', 'Without streams'],
   ['state=down', 'Unavailable'],
 ] as const;
 

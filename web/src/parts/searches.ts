@@ -3,7 +3,7 @@ import { dateTime } from '../lib/format.ts';
 
 /** The criteria for messages, in the format of the HTTP API. */
 export interface Search
-  extends Pick<TaskSearch, 'where' | 'key' | 'text' | 'reason' | 'match' | 'failure' | 'failed_in'> {
+  extends Pick<TaskSearch, 'where' | 'key' | 'text' | 'reason' | 'match' | 'failure' | 'failed_in' | 'exact'> {
   /** The message died at or after `since`, and before `until`. */
   readonly since?: number;
   readonly until?: number;

@@ -2,7 +2,7 @@ import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { ApiError } from '../lib/api.ts';
 import { now } from '../lib/clock.ts';
-import { bytes, count, duration, rate } from '../lib/format.ts';
+import { bytes, capitalized, count, duration, rate } from '../lib/format.ts';
 
 /** A number in a table. 0 is grey, so that other numbers stand out. */
 export const Count = ({ of }: { readonly of: number | undefined }) => (
@@ -93,9 +93,20 @@ export function Waiting({ error }: { readonly error: ApiError | undefined }) {
 export const Outdated = ({ error }: { readonly error: ApiError | undefined }) =>
   error === undefined ? null : (
     <p class="problem" role="alert">
-      {error.message} The data shown may be out of date.
+      {capitalized(error.message).replace(/\.?$/, '.')} The data shown may be out of date.
     </p>
   );
+
+/** Sentences that the command line also prints. */
+export const Warnings = ({ of }: { readonly of: readonly string[] }) => (
+  <>
+    {of.map(text => (
+      <p key={text} class="warning">
+        {capitalized(text)}.
+      </p>
+    ))}
+  </>
+);
 
 export const Page = ({ children, isFull }: { readonly children: ComponentChildren; readonly isFull?: boolean }) => (
   <div class={isFull ? 'page full' : 'page'}>{children}</div>

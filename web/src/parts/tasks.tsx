@@ -44,7 +44,7 @@ export async function reported({ id }: Task, did: string, what = 'message'): Pro
       const task = await api('GET', path);
       if (!isOver(task)) continue;
       tell(task, did, what);
-      if (isSoon && isClean(task)) await api('DELETE', path);
+      if (isSoon && isClean(task) && task.notes === undefined) await api('DELETE', path);
       for (const look of lists) look();
       return task;
     }
@@ -56,8 +56,9 @@ export async function reported({ id }: Task, did: string, what = 'message'): Pro
 const isClean = ({ reason, remarks }: Task): boolean => reason === undefined && remarks.length === 0;
 
 function tell(task: Task, did: string, what: string): void {
-  const { done = 0, reason, remarks } = task;
-  if (done > 0 || isClean(task)) say(`${did} ${done === 0 ? `no ${what}` : plural(done, what)}.`);
+  const { done = 0, reason, remarks, notes = [] } = task;
+  if (done > 0 || isClean(task))
+    say(`${did} ${done === 0 ? `no ${what}` : plural(done, what)}.${notes.map(note => ` ${note}.`).join('')}`);
   if (!isClean(task)) complain(new Error(`${[reason, ...remarks].filter(Boolean).join('; ')}.`));
 }
 
@@ -140,7 +141,9 @@ function progressText(task: Task): string {
   const { done, total, search, state } = task;
   if (isOver(task)) {
     // The number of matching messages is unknown before the end.
-    return done ? `${count(done)} of ${count(state === 'done' ? done : total)}` : 'Nothing done';
+    return done
+      ? `${count(done)} of ${count(state === 'done' ? done : total)}`
+      : `No ${isForMany(task) ? 'queues' : 'messages'}`;
   }
   const most = `${wantedText({ ...search, chosen: 0 }) && 'at most '}${count(total)}`;
   // The progress is unknown while no node runs the task.
@@ -172,7 +175,7 @@ function TaskRow({ task, reload }: { readonly task: Task; readonly reload: () =>
       </td>
       <td>
         {state} {node !== undefined && <small>on {nodeName(node)}</small>}
-        {[reason, ...remarks].filter(Boolean).map(text => (
+        {[reason, ...remarks, ...(task.notes ?? [])].filter(Boolean).map(text => (
           <div key={text}>
             <small>{text}</small>
           </div>

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { FailureSums } from '../../../../src/http-api/failure-sums.ts';
 import type { FailureGroup } from '../../../../src/http-api/messages.ts';
 import { type ApiError, api, at } from '../../lib/api.ts';
 
@@ -27,17 +28,16 @@ export function useFailureGroups(vhost: string, name: string, turn: unknown): Gr
     setGrouped(before => ({ ...before, isLooking: true }));
     const path = at('warren/queues/:vhost/:queue/failures', vhost, name);
     const lookAtAll = async (): Promise<void> => {
-      const found = new Map<string, FailureGroup>();
+      const sums = new FailureSums();
       let [after, looked] = ['', 0];
       do {
         const answer = await api('GET', `${path}?${after}`, undefined, abort.signal);
-        for (const group of answer.groups) add(found, group);
+        for (const group of answer.groups) sums.add(group);
         looked += answer.looked;
         after = answer.next === undefined ? '' : `after=${encodeURIComponent(answer.next)}`;
         const isLooking = after !== '' && looked < LOOKED_MAX;
         if (isLooking && hasGroups) continue;
-        const groups = [...found.values()].sort((a, b) => b.messages - a.messages);
-        setGrouped({ groups, looked, isLooking });
+        setGrouped({ groups: sums.groups, looked, isLooking });
       } while (after !== '' && looked < LOOKED_MAX);
     };
     lookAtAll().catch(error => {
@@ -46,23 +46,4 @@ export function useFailureGroups(vhost: string, name: string, turn: unknown): Gr
     return () => abort.abort();
   }, [vhost, name, turn]);
   return grouped;
-}
-
-function add(found: Map<string, FailureGroup>, group: FailureGroup): void {
-  const key = JSON.stringify([group.failed_in, group.failure, group.retried]);
-  const known = found.get(key);
-  const messages = (known?.messages ?? 0) + group.messages;
-  found.set(key, { ...group, messages, ...earliest(known, group), ...latest(known, group) });
-}
-
-const times = (...all: readonly (number | undefined)[]): number[] => all.filter(time => time !== undefined);
-
-function earliest(a: FailureGroup | undefined, b: FailureGroup): Pick<FailureGroup, 'first'> {
-  const known = times(a?.first, b.first);
-  return known.length === 0 ? {} : { first: Math.min(...known) };
-}
-
-function latest(a: FailureGroup | undefined, b: FailureGroup): Pick<FailureGroup, 'last'> {
-  const known = times(a?.last, b.last);
-  return known.length === 0 ? {} : { last: Math.max(...known) };
 }

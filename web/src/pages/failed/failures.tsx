@@ -66,11 +66,12 @@ export function Failures({ queue, onMoved }: FailuresProps) {
           </tr>
         </thead>
         <tbody>
-          {groups.map(group => (
+          {groups.flatMap(rowsOf).map(({ group, isPart }) => (
             <Group
               key={`${group.failed_in} ${group.failure} ${group.retried}`}
               queue={queue}
               group={group}
+              isPart={isPart}
               mayMove={mayRead && mayPublish}
               mayDelete={mayRead}
               onDone={done}
@@ -82,8 +83,16 @@ export function Failures({ queue, onMoved }: FailuresProps) {
   );
 }
 
+/** A group, and its commonest exact reasons. */
+function rowsOf(group: FailureGroup): readonly Pick<GroupProps, 'group' | 'isPart'>[] {
+  const { failed_in, retried, reasons = [] } = group;
+  return [{ group, isPart: false }, ...reasons.map(one => ({ group: { failed_in, retried, ...one }, isPart: true }))];
+}
+
 interface GroupProps extends Pick<FailuresProps, 'queue'> {
   readonly group: FailureGroup;
+  /** Whether the row is an exact reason of the group above it. */
+  readonly isPart: boolean;
   readonly mayMove: boolean;
   readonly mayDelete: boolean;
   readonly onDone: () => void;
@@ -91,12 +100,12 @@ interface GroupProps extends Pick<FailuresProps, 'queue'> {
 
 const timeText = (time: number | undefined): string => (time === undefined ? '' : dateTime(time));
 
-function Group({ queue, group, mayMove, mayDelete, onDone }: GroupProps) {
+function Group({ queue, group, isPart, mayMove, mayDelete, onDone }: GroupProps) {
   const [opened, setOpened] = useState<'send' | 'delete' | undefined>();
   const { failure, failed_in: failedIn, messages, first, last, retried } = group;
   const dialog = {
     queue,
-    wanted: { search: { failure, failed_in: failedIn } },
+    wanted: { search: { failure, failed_in: failedIn, exact: true } },
     onDone,
     onClose: () => setOpened(undefined),
   };
@@ -104,18 +113,23 @@ function Group({ queue, group, mayMove, mayDelete, onDone }: GroupProps) {
   // Messages that will be retried stay in their queue. Without `failed_in`, a group has different reasons.
   const isWhole = !retried && failedIn !== '';
   const reason = word === undefined ? failure || 'no reason given' : `${word} ${failedIn}`;
-  const messagesOfGroup = href(['queues', queue.vhost, queue.name], { tab: 'messages', failure, failed_in: failedIn });
+  const messagesOfGroup = href(['queues', queue.vhost, queue.name], {
+    tab: 'messages',
+    failure,
+    failed_in: failedIn,
+    exact: 'true',
+  });
   return (
-    <tr>
+    <tr class={isPart ? 'exact-reason' : ''}>
       <td class="number">{count(messages)}</td>
       <td>
         {failedIn === '' && 'Other reasons'}
         {failedIn !== '' && (isWhole && failure !== '' ? <a href={messagesOfGroup}>{reason}</a> : reason)}
-        {failedIn !== '' && word === undefined && <small> in {failedIn}</small>}
+        {failedIn !== '' && word === undefined && !isPart && <small> in {failedIn}</small>}
         {retried && <small>, will be retried</small>}
       </td>
-      <td data-title="First">{timeText(first)}</td>
-      <td data-title="Last">{timeText(last)}</td>
+      <td data-title={first && 'First'}>{timeText(first)}</td>
+      <td data-title={last && 'Last'}>{timeText(last)}</td>
       <td class="number">
         {isWhole && mayMove && (
           <button type="button" class="quiet" onClick={() => setOpened('send')}>

@@ -4,6 +4,7 @@ import { count, rate, runtime } from '../../lib/format.ts';
 import { jobTimes, sampledLines } from '../../lib/sampled-lines.ts';
 import { Chart } from '../../parts/chart.tsx';
 import { LENGTHS, RATES } from '../../parts/message-lines.ts';
+import { useJobWords } from './job-figures.tsx';
 
 export function QueueCharts({
   queue,
@@ -12,7 +13,8 @@ export function QueueCharts({
   readonly queue: QueueRow;
   readonly period: { readonly every: number };
 }) {
-  const lengths = useMemo(() => sampledLines(queue, LENGTHS, 'level', period), [queue]);
+  const lines = useJobWords('label', LENGTHS);
+  const lengths = useMemo(() => sampledLines(queue, lines, 'level', period), [queue, lines[0]!.label]);
   const rates = useMemo(() => sampledLines(queue.message_stats, RATES, 'growth', period), [queue]);
   const times = useMemo(() => jobTimes(queue.message_stats, period), [queue]);
   return (

@@ -8,6 +8,7 @@ import { OUTCOME_COLUMNS } from '../../parts/outcome-columns.ts';
 import { HeldFor, Mark } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
 import { CloseConnection } from '../connection/close.tsx';
+import { useJobWords } from './job-figures.tsx';
 
 const HEIGHT_MAX = 320;
 
@@ -89,12 +90,13 @@ export function Consumers({ of: queue }: { readonly of: QueueDetails }) {
   const [closing, setClosing] = useState<Taker | undefined>();
   const mayClose = isAdministrator(useUser());
   const takers: readonly Taker[] = [...queue.consumer_details, ...queue.getter_details].sort(worstFirst);
+  const columns = useJobWords('title', columnsFor(takers, mayClose ? setClosing : undefined));
   return (
     <section class="panel">
       <h2>Consumers</h2>
       <Table
         label="Consumers"
-        columns={columnsFor(takers, mayClose ? setClosing : undefined)}
+        columns={columns}
         rows={listed(takers)}
         keyOf={row => `${row.channel_details.name} ${row.consumer_tag ?? ''}`}
         heightMax={HEIGHT_MAX}

@@ -15,9 +15,12 @@ export function Explanation({ vhost, name }: { readonly vhost: string; readonly 
   return (
     <>
       <SharedLimitWait vhost={vhost} queue={name} messages={limited?.messages} />
-      {messages.map(({ text, messages: waiting }) => (
-        <p key={text} class="warning">
-          {waiting === undefined ? 'All messages wait' : `Waiting messages (${count(waiting)})`}: {withDates(text)}.
+      {messages.map(({ text, reason, messages: waiting }) => (
+        <p key={text} class={reason === 'delay' ? 'note' : 'warning'}>
+          {waiting === undefined
+            ? 'All messages wait'
+            : `${reason === 'delay' ? 'Not due yet' : 'Waiting messages'} (${count(waiting)})`}
+          : {withDates(text)}.
         </p>
       ))}
       {consumers.length > 0 && (

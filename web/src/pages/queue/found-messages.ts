@@ -1,10 +1,16 @@
 import { useRef, useState } from 'preact/hooks';
+import { addedDoubts, type Doubts } from '../../../../src/http-api/doubts.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
 import { ApiError } from '../../lib/api.ts';
 import type { Found, Place } from './found.ts';
 
 /** The fields that all pages of messages have in common. */
-type Browsed<Row> = { readonly messages: readonly Row[]; readonly next?: Place; readonly looked?: number };
+type Browsed<Row> = {
+  readonly messages: readonly Row[];
+  readonly next?: Place;
+  readonly looked?: number;
+  readonly doubts?: Doubts;
+};
 
 const PAGE_MESSAGES = 50;
 const NOTHING: Found<never> = {
@@ -53,6 +59,7 @@ export function useFoundMessages<Search, Row extends Message = Message>(pageOf: 
           ...before,
           messages: [...((earlier ?? before).messages ?? []), ...page.messages],
           looked: (earlier ?? before).looked + (page.looked ?? page.messages.length),
+          doubts: addedDoubts((earlier ?? before).doubts, page.doubts),
           next: page.next,
           isAll: page.next === undefined,
         }));

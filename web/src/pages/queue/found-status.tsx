@@ -1,3 +1,5 @@
+import { doubtTexts } from '../../../../src/http-api/doubts.ts';
+import { Warnings } from '../../parts/small.tsx';
 import { type Found, statusOf } from './found.ts';
 
 interface StatusProps {
@@ -12,14 +14,17 @@ interface StatusProps {
 /** The numbers of found messages and of those that are not searched yet. */
 export function FoundStatus({ of, total = 0, isSearch, onStop }: StatusProps) {
   return (
-    <p role="status">
-      {statusOf(of, total, isSearch)}{' '}
-      {of.isLooking && (
-        <button type="button" class="quiet" onClick={onStop}>
-          Stop
-        </button>
-      )}
-    </p>
+    <>
+      <p role="status">
+        {statusOf(of, total, isSearch)}{' '}
+        {of.isLooking && (
+          <button type="button" class="quiet" onClick={onStop}>
+            Stop
+          </button>
+        )}
+      </p>
+      <Warnings of={of.doubts ? doubtTexts(of.doubts, 'included') : []} />
+    </>
   );
 }
 

@@ -1,3 +1,4 @@
+import type { Doubts } from '../../../../src/http-api/doubts.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
 import { count } from '../../lib/format.ts';
 
@@ -14,6 +15,8 @@ export interface Found<Row extends Message = Message> {
   /** Whether all messages were searched. */
   readonly isAll: boolean;
   readonly isLooking: boolean;
+  /** The messages that the search names only perhaps. */
+  readonly doubts?: Doubts;
   readonly error: (Error & { readonly status: number }) | undefined;
 }
 

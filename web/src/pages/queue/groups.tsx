@@ -5,6 +5,7 @@ import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
 import { Count, Waiting } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
+import { useJobWords } from './job-figures.tsx';
 
 const HEIGHT_MAX = 320;
 
@@ -39,6 +40,7 @@ function First({ of: row }: { readonly of: GroupRow }) {
 
 /** The groups with most messages, and the clients that hold their first one. */
 export function LongestGroups({ vhost, name }: { readonly vhost: string; readonly name: string }) {
+  const columns = useJobWords('title', COLUMNS);
   const { data, error } = usePolled(at('warren/queues/:vhost/:queue/groups', vhost, name));
   return (
     <section class="panel">
@@ -48,7 +50,7 @@ export function LongestGroups({ vhost, name }: { readonly vhost: string; readonl
       ) : (
         <Table
           label="Longest groups"
-          columns={COLUMNS}
+          columns={columns}
           rows={listed(data.groups)}
           keyOf={group => group.name}
           heightMax={HEIGHT_MAX}

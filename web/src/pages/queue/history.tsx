@@ -27,7 +27,9 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
   const path = at('warren/queues/:vhost/:queue/history', vhost, name);
   const mayEdit = useAccess(vhost, name).read;
   const draft = useDraft(SOUGHT_IN_HISTORY, () => look());
-  const kept = keptOf(draft.fields);
+  // A stream has no polls of chords, and no states.
+  const isStream = queue.type === 'stream';
+  const kept = keptOf(draft.fields, isStream);
   const [chosen, setChosen] = useState<ReadonlySet<number>>(new Set());
   const [isReplaying, setReplaying] = useState(false);
   const { data: came } = usePolled(`${path}?${cameQuery(kept)}`);
@@ -57,6 +59,12 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
     );
   }
   const { where, key, text, states } = kept;
+  const typed = keptOf(draft.typed, isStream);
+  const isFound = JSON.stringify(typed) === JSON.stringify(kept);
+  const replay = (): void => {
+    if (!isFound && chosen.size === 0) draft.submit();
+    setReplaying(true);
+  };
   const isSearch = [where, key, text, states].some(part => part !== undefined);
   return (
     <section class="panel">
@@ -70,12 +78,14 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
       <TimeLine came={came} kept={kept} onChoose={draft.submit} />
       <SearchForm draft={draft}>
         <TimeFields {...draft} />
-        <StateField {...draft} />
-        <Tick
-          label="Chord polls"
-          isOn={draft.typed.polls === 'true'}
-          onChange={isOn => draft.submit({ polls: isOn ? 'true' : '' })}
-        />
+        {!isStream && <StateField {...draft} />}
+        {!isStream && (
+          <Tick
+            label="Chord polls"
+            isOn={draft.typed.polls === 'true'}
+            onChange={isOn => draft.submit({ polls: isOn ? 'true' : '' })}
+          />
+        )}
       </SearchForm>
       <FoundStatus
         of={found}
@@ -85,12 +95,12 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
       />
       {mayReplay && messages !== undefined && messages.length > 0 && (
         <p>
-          <button type="button" onClick={() => setReplaying(true)}>
+          <button type="button" onClick={replay}>
             {chosen.size > 0
               ? `Replay ${count(chosen.size)} selected…`
-              : found.isAll
+              : found.isAll && isFound
                 ? `Replay all ${count(messages.length)}…`
-                : `Replay all${isSearch ? ' that match' : ''}…`}
+                : `Replay all${isSearch || !isFound ? ' that match' : ''}…`}
           </button>
         </p>
       )}
@@ -113,7 +123,7 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
       {isReplaying && (
         <ReplayMessages
           queue={queue}
-          kept={chosen.size === 0 ? kept : { offsets: [...chosen] }}
+          kept={chosen.size === 0 ? typed : { offsets: [...chosen] }}
           onClose={() => setReplaying(false)}
           onDone={onReplay}
         />

@@ -91,13 +91,15 @@ export function MessageRow({ place, message, isKept = false, mayEdit, onGone, ch
               {wasRetried(job) && ', retried'}
             </Mark>
           )}
-          {state === 'resting' && <Mark>delayed</Mark>}
+          {state === 'resting' && <Mark>due in {roughly(message.rests_until! - now())}</Mark>}
           {message.due_at !== undefined && <Mark>due in {roughly(message.due_at - now())}</Mark>}
-          {state === 'unacked' && <Mark kind="warning">unacked</Mark>}
+          {state === 'unacked' && <Mark>{id === undefined ? 'unacked' : 'running'}</Mark>}
           {message.progress_at !== undefined && <Mark>{progressText(message)}</Mark>}
           {redelivered && state !== 'unacked' && <Mark>redelivered</Mark>}
           {storedAt !== undefined && isKept && <small>{dateTime(storedAt)}</small>}
-          {storedAt !== undefined && !isKept && died === undefined && <small>{roughly(now() - storedAt)} ago</small>}
+          {storedAt !== undefined && !isKept && died === undefined && state !== 'resting' && (
+            <small>{roughly(now() - storedAt)} old</small>
+          )}
         </span>
         <span class="number">{bytes(message.payload_bytes)}</span>
       </summary>

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { doubtTexts } from '../../../../src/http-api/doubts.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
 import type { PathTo } from '../../../../src/http-api/paths.ts';
 import type { QueueRow } from '../../../../src/http-api/queues.ts';
@@ -8,6 +9,7 @@ import { count, plural } from '../../lib/format.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField, Tick } from '../../parts/fields.tsx';
 import { searchText } from '../../parts/searches.ts';
+import { Warnings } from '../../parts/small.tsx';
 import { reported, startTask } from '../../parts/tasks.tsx';
 import { HOW_MANY } from './actions.tsx';
 import { useQueueNames } from './queue-names.ts';
@@ -100,6 +102,7 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
     >
       <Source queue={name} wanted={wanted} />
       <Progress of={counted} />
+      <Warnings of={doubtTexts(counted.doubts, 'included')} />
       <p>Messages are restored as published; their retry count starts again.</p>
       {expired === 'own' && (
         <Tick label="Remove the expiration of expired messages" isOn={isPatient} onChange={setPatient} />
@@ -141,7 +144,7 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
 
 export function DeleteMessages({ queue, wanted = {}, onClose, onDone }: TaskProps) {
   const { vhost, name } = queue;
-  const counted = useCounted(queue, wanted);
+  const counted = useCounted(queue, wanted, true);
   const path = at('warren/queues/:vhost/:queue/delete-messages', vhost, name);
   return (
     <FormDialog
@@ -154,6 +157,7 @@ export function DeleteMessages({ queue, wanted = {}, onClose, onDone }: TaskProp
     >
       <Source queue={name} wanted={wanted} />
       <Progress of={counted} />
+      <Warnings of={doubtTexts(counted.doubts, 'left')} />
       <p>This cannot be undone.</p>
     </FormDialog>
   );

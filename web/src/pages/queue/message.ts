@@ -71,7 +71,7 @@ export const diedText = ({ queue, reason, at }: Died): string =>
 /** Why the message failed, in the words of its consumer if it has said so. */
 export function failureOf({ died, properties }: Pick<Message, 'died' | 'properties'>): string {
   const { headers = {} } = properties;
-  const reason = headers['x-failure-reason'];
+  const reason = headers['x-failure-reason'] ?? headers['MT-Fault-Message'];
   return typeof reason === 'string' && reason !== '' ? reason : died === undefined ? '' : diedText(died);
 }
 

@@ -4,6 +4,7 @@ import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { useAccess } from '../../lib/access.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
+import { refine, useRoute } from '../../lib/route.ts';
 import { Tick } from '../../parts/fields.tsx';
 import type { Search } from '../../parts/searches.ts';
 import { Waiting } from '../../parts/small.tsx';
@@ -24,15 +25,29 @@ interface MessagesProps {
   readonly onMoved: () => void;
 }
 
+/** The states of jobs in the address, and those of their messages. */
+const STATES: ReadonlyMap<string, Message['state']> = new Map([
+  ['waiting', 'ready'],
+  ['running', 'unacked'],
+  ['delayed', 'resting'],
+]);
+
 /** The messages in the queue. Reading them here does not change their deliveries. */
 export function Messages(props: MessagesProps) {
   const again = useRef(() => {});
   const draft = useDraft(SOUGHT_IN_QUEUE, () => again.current());
   const search = searchOf(draft.fields);
+  const { only = '' } = useRoute().query;
+  const state = STATES.get(only);
   return (
     <section class="panel">
       <h2>
-        {search === undefined ? 'From the head of the queue' : 'Found'}
+        {state !== undefined ? `Only ${only} jobs` : search === undefined ? 'From the head of the queue' : 'Found'}
+        {state !== undefined && (
+          <button type="button" class="quiet" onClick={() => refine({ only: '' })}>
+            Show all
+          </button>
+        )}
         <button type="button" class="quiet" onClick={() => again.current()}>
           Refresh
         </button>
@@ -41,7 +56,7 @@ export function Messages(props: MessagesProps) {
       <SearchForm draft={draft}>
         <DeathFields {...draft} />
       </SearchForm>
-      <FoundMessages {...props} search={search} again={again} />
+      <FoundMessages {...props} search={search} typed={searchOf(draft.typed)} state={state} again={again} />
     </section>
   );
 }
@@ -49,6 +64,10 @@ export function Messages(props: MessagesProps) {
 interface FoundProps extends MessagesProps {
   /** Undefined: all messages. */
   readonly search: Search | undefined;
+  /** The search in the input fields, which the actions use even if the user has not started it. */
+  readonly typed: Search | undefined;
+  /** Only messages in this state are shown. Bulk operations have no such filter, so messages must be selected. */
+  readonly state?: Message['state'] | undefined;
   /** Repeats the search. */
   readonly again?: { current: () => void };
   /** Called when a page is full or the search is complete. */
@@ -56,7 +75,18 @@ interface FoundProps extends MessagesProps {
 }
 
 /** The matching messages of a queue, with actions for them. */
-export function FoundMessages({ queue, search, mayMove, mayDelete, onMoved, again, onLooked }: FoundProps) {
+export function FoundMessages({
+  queue,
+  search: sought,
+  typed,
+  state,
+  mayMove,
+  mayDelete,
+  onMoved,
+  again,
+  onLooked,
+}: FoundProps) {
+  const search = state === undefined ? sought : { ...sought, state };
   const { vhost, name } = queue;
   const mayEdit = useAccess(vhost, name).read;
   const { found, load, stop, drop } = useFoundMessages<Search>((...page) => pageOf(queue, ...page));
@@ -95,13 +125,15 @@ export function FoundMessages({ queue, search, mayMove, mayDelete, onMoved, agai
     }
     onMoved();
   };
+  const matching: Wanted =
+    state !== undefined ? {} : JSON.stringify(typed) === JSON.stringify(search) ? { search, found } : { search: typed };
   return (
     <>
       {search !== undefined && <FoundStatus of={found} total={queue.messages} isSearch onStop={stop} />}
       {free.length > 0 && mayDelete && (
         <WantedActions
           queue={queue}
-          wanted={picked.length > 0 ? { chosen: picked } : { search, found }}
+          wanted={picked.length > 0 ? { chosen: picked } : matching}
           mayMove={mayMove}
           onChooseAll={() => setChosen(new Set(chosen.size > 0 ? [] : free.map(({ position }) => position)))}
           onOpen={stop}

@@ -1,11 +1,21 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { Path } from '../../../../src/http-api/paths.ts';
 import type { QueueRow } from '../../../../src/http-api/queues.ts';
-import { api, at } from '../../lib/api.ts';
+import {
+  addedCounts,
+  inexactTexts,
+  RISKY_STATES,
+  riskTexts,
+  riskyCount,
+  statesText,
+} from '../../../../src/http-api/replay-counts.ts';
+import type { ReplayCount } from '../../../../src/http-api/services.ts';
+import { api, at, textOf } from '../../lib/api.ts';
 import { count, dateTime, plural } from '../../lib/format.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
-import { TextField } from '../../parts/fields.tsx';
+import { TextField, Tick } from '../../parts/fields.tsx';
 import { searchText } from '../../parts/searches.ts';
+import { Warnings } from '../../parts/small.tsx';
 import { startTask } from '../../parts/tasks.tsx';
 import { useQueueNames } from './queue-names.ts';
 import type { Kept } from './search-fields.ts';
@@ -17,27 +27,26 @@ interface ReplayProps {
   readonly onDone: () => void;
 }
 
-/** The number of matching messages, counted while the dialog is open. */
-function useCount(
-  path: Path<'warren/queues/:vhost/:queue/replay'>,
-  kept: Kept,
-): { readonly found: number; readonly isAll: boolean } {
-  const [counted, setCounted] = useState({ found: 0, isAll: false });
+/** The matching messages, counted while the dialog is open. */
+function useCounts(path: Path<'warren/queues/:vhost/:queue/replay'>, kept: Kept) {
+  const [counted, setCounted] = useState<{ counts: ReplayCount; isAll: boolean; problem?: string }>({
+    counts: { messages: 0 },
+    isAll: false,
+  });
   useEffect(() => {
     const abort = new AbortController();
     const countAll = async (): Promise<void> => {
-      let [found, after] = [0, undefined as number | undefined];
+      let [counts, after] = [counted.counts, undefined as number | undefined];
       do {
         const order = { ...kept, dry_run: true, after };
         const part = await api('POST', path, order, abort.signal);
         if ('id' in part) throw new Error('The node has started the replay.');
-        found += part.messages;
+        counts = addedCounts(counts, part);
         after = part.next;
-        setCounted({ found, isAll: after === undefined });
+        setCounted({ counts, isAll: after === undefined });
       } while (after !== undefined);
     };
-    // The replay reports the same error.
-    countAll().catch(() => {});
+    countAll().catch(error => setCounted(before => ({ ...before, problem: textOf(error) })));
     return () => abort.abort();
   }, [path]);
   return counted;
@@ -51,10 +60,14 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
   const [to, setTo] = useState('');
   const [rate, setRate] = useState('');
   const names = useQueueNames(vhost, to).filter(one => !isStream || one !== name);
-  const { found, isAll } = useCount(path, kept);
+  const { counts, isAll, problem } = useCounts(path, kept);
+  // A user who has searched for one of these states has asked for such jobs.
+  const [areRiskyWanted, setRiskyWanted] = useState(RISKY_STATES.some(state => kept.states?.includes(state)));
+  const risky = riskyCount(counts);
+  const found = counts.messages - (areRiskyWanted ? 0 : risky);
   const run = async (): Promise<void> => {
     const order = { to: to === '' ? undefined : to, rate: rate === '' ? undefined : Number(rate) };
-    await startTask(path, { ...kept, ...order });
+    await startTask(path, { ...kept, ...order, ...(!areRiskyWanted && !isStream && { without_states: RISKY_STATES }) });
     onDone();
   };
   const { offsets, since, until, states, without_polls: _, ...search } = kept;
@@ -65,17 +78,35 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
     <FormDialog
       title={`Replay ${isAll ? plural(found, 'message') : 'messages'}  of ${name}`}
       action={isAll ? `Replay ${count(found)}` : 'Replay all'}
-      isReady={!isStream || to !== ''}
+      isReady={(!isStream || to !== '') && (found > 0 || !isAll)}
       run={run}
       onClose={onClose}
     >
-      {which !== '' && (
-        <dl class="source">
-          <dt>Matching</dt>
-          <dd>{which}</dd>
-        </dl>
+      <dl class="source">
+        <dt>Matching</dt>
+        <dd>{which || (offsets === undefined ? 'all past messages' : 'the selection')}</dd>
+        {statesText(counts) !== '' && (
+          <>
+            <dt>By state</dt>
+            <dd>{statesText(counts)}</dd>
+          </>
+        )}
+      </dl>
+      {!isAll && <p role="status">{problem ?? `${count(found)} found so far…`}</p>}
+      <Warnings of={[...riskTexts(counts), ...inexactTexts(counts)]} />
+      {risky > 0 && (
+        <Tick
+          label={`Also replay ${risky === 1 ? 'this job' : `these ${count(risky)} jobs`}`}
+          isOn={areRiskyWanted}
+          onChange={setRiskyWanted}
+        />
       )}
-      {!isAll && <p role="status">{count(found)} found so far…</p>}
+      {isAll && found > 0 && !isStream && counts.states === undefined && (queue.messages ?? 0) > 0 && (
+        <p class="warning">
+          The queue still has {plural(queue.messages!, 'message')}. Without x-track, it cannot leave them out, so they
+          may run twice.
+        </p>
+      )}
       <p>Copies of the messages are published in order, each with the header x-replayed-from.</p>
       <TextField
         label="To queue"

@@ -40,7 +40,7 @@ export function searchOf(fields: SearchFields): Search | undefined {
     ...contentOf(fields),
     ...(reason && { reason }),
     ...timesOf(fields),
-    ...(failure && { failure }),
+    ...(failure && { failure, ...(fields.exact && { exact: true }) }),
     ...(failedIn && { failed_in: failedIn }),
   };
   return Object.keys(search).length === 0 ? undefined : search;
@@ -53,9 +53,9 @@ export interface Kept extends Omit<Search, 'reason'> {
   readonly without_polls?: boolean;
 }
 
-export const keptOf = (fields: SearchFields): Kept => ({
+export const keptOf = (fields: SearchFields, isStream = false): Kept => ({
   ...contentOf(fields),
   ...timesOf(fields),
   ...(fields.state && { states: [fields.state] }),
-  ...(!fields.polls && { without_polls: true }),
+  ...(!fields.polls && !isStream && { without_polls: true }),
 });

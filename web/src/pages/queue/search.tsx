@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { localTime } from '../../lib/format.ts';
+import { localTime, TIME_ZONE } from '../../lib/format.ts';
 import { refine, useRoute } from '../../lib/route.ts';
 import { ChoiceField, TextField, Tick } from '../../parts/fields.tsx';
 import type { FieldName, SearchFields } from './search-fields.ts';
@@ -134,7 +134,7 @@ export const TimeFields = ({ typed, type }: Draft) => (
     {(['since', 'until'] as const).map(name => (
       <TextField
         key={name}
-        label={name === 'since' ? 'Since' : 'Until'}
+        label={`${name === 'since' ? 'Since' : 'Until'} (${TIME_ZONE})`}
         type="datetime-local"
         value={typed[name] ? localTime(Number(typed[name])) : ''}
         onChange={text => type(name, text === '' ? '' : String(new Date(text).getTime()))}

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { addedDoubts, type Doubts, NO_DOUBTS } from '../../../../src/http-api/doubts.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
 import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
@@ -21,6 +22,8 @@ export interface Counted {
   /** The number of messages that are not searched yet. */
   readonly left: number;
   readonly isAll: boolean;
+  /** The messages that the search names only perhaps. */
+  readonly doubts: Doubts;
   /** The positions of all messages, if they are known and fit into one request. */
   readonly positions: readonly Message['position'][] | undefined;
 }
@@ -34,12 +37,17 @@ export const isFree = ({ state }: Message): boolean => state !== 'unacked';
 const placesOf = (messages: readonly Message[] = []): readonly Message['position'][] =>
   messages.filter(isFree).map(({ position }) => position);
 
-/** Counts the matching messages. The search continues at its last position while the dialog is open. */
-export function useCounted(queue: Queue, { chosen, search, found }: Wanted): Counted {
+/**
+ * Counts the matching messages while the dialog is open; if `isCertain`, only those that a deletion takes. The search continues at its last
+ * position, unless its results may include doubtful messages.
+ */
+export function useCounted(queue: Queue, { chosen, search, found: shown }: Wanted, isCertain = false): Counted {
+  const found = (search?.since ?? search?.until ?? search?.failure) === undefined ? shown : undefined;
   const begun = placesOf(chosen ?? found?.messages);
   const [known, setKnown] = useState({
     places: begun,
     count: begun.length,
+    doubts: NO_DOUBTS,
     looked: found?.looked ?? 0,
     isAll: search === undefined || found?.isAll === true,
   });
@@ -47,17 +55,24 @@ export function useCounted(queue: Queue, { chosen, search, found }: Wanted): Cou
     if (known.isAll) return;
     const abort = new AbortController();
     const countAll = async (): Promise<void> => {
-      let [after, { places, count, looked }] = [found?.next, known];
+      let [after, { places, count, looked, doubts }] = [found?.next, known];
       do {
         const path = at('warren/queues/:vhost/:queue/find', queue.vhost, queue.name);
         // Counting without positions is much faster.
-        const order = { ...search, after, count: places.length > POSITIONS_MAX ? 0 : PAGE_MESSAGES, truncate: 0 };
+        const order = {
+          ...search,
+          certain: isCertain,
+          after,
+          count: places.length > POSITIONS_MAX ? 0 : PAGE_MESSAGES,
+          truncate: 0,
+        };
         const page = await api('POST', path, order, abort.signal);
         after = page.next;
         places = [...places, ...placesOf(page.messages)];
         count += page.free ?? 0;
         looked += page.looked ?? 0;
-        setKnown({ places, count, looked, isAll: after === undefined });
+        doubts = addedDoubts(doubts, page.doubts);
+        setKnown({ places, count, looked, doubts, isAll: after === undefined });
       } while (after !== undefined);
     };
     // The task reports the same error.
@@ -65,10 +80,11 @@ export function useCounted(queue: Queue, { chosen, search, found }: Wanted): Cou
     return () => abort.abort();
   }, []);
   if (chosen === undefined && search === undefined) {
-    return { found: queue.messages_ready ?? 0, left: 0, isAll: true, positions: undefined };
+    return { found: queue.messages_ready ?? 0, left: 0, isAll: true, doubts: NO_DOUBTS, positions: undefined };
   }
-  const { places, count, looked, isAll } = known;
+  const { places, count, looked, doubts, isAll } = known;
   return {
+    doubts,
     found: count,
     left: Math.max(0, (queue.messages ?? 0) - looked),
     isAll,

@@ -1,9 +1,11 @@
+import { useContext } from 'preact/hooks';
 import type { HolderRow } from '../../../../src/http-api/clients.ts';
 import type { QueueConsumer, QueueDetails } from '../../../../src/http-api/queues.ts';
 import { now } from '../../lib/clock.ts';
 import { count, duration, perSecond, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
 import { measured, rateOf } from '../../lib/rows.ts';
+import { IsJobQueue } from './job-figures.tsx';
 
 /** The time after which a consumer with a full prefetch counts as slow. */
 const STUCK_MS = 10_000;
@@ -21,6 +23,11 @@ const Client = ({ of }: { readonly of: HolderRow }) => {
   const { connection_name: connection, name, user_provided_name: own } = of.channel_details;
   return <a href={href(['connections', connection])}>{own ?? name}</a>;
 };
+
+/** The number of messages that a client holds. */
+const Held = ({ of }: { readonly of: HolderRow }) => (
+  <>{plural(of.messages_unacknowledged, useContext(IsJobQueue) ? 'running job' : 'unacknowledged message')}</>
+);
 
 interface WhyProps {
   readonly queue: QueueDetails;
@@ -48,8 +55,7 @@ export function Why({ queue, onRate }: WhyProps) {
       ))}
       {getters.map(getter => (
         <p key={getter.channel_details.name} class="warning">
-          <Client of={getter} /> holds {plural(getter.messages_unacknowledged, 'unacknowledged message')} from
-          basic.get, the oldest for {duration(heldMs(getter))}.
+          <Client of={getter} /> holds <Held of={getter} /> from basic.get, the oldest for {duration(heldMs(getter))}.
         </p>
       ))}
     </>
@@ -92,8 +98,7 @@ function Reason({ queue, onRate }: WhyProps) {
   if (slowest !== undefined && heldMs(slowest) >= HUNG_MS) {
     return (
       <p class="warning">
-        <Client of={slowest} /> holds {plural(slowest.messages_unacknowledged, 'unacknowledged message')}, the oldest
-        for {duration(heldMs(slowest))}.
+        <Client of={slowest} /> holds <Held of={slowest} />, the oldest for {duration(heldMs(slowest))}.
       </p>
     );
   }
@@ -101,6 +106,7 @@ function Reason({ queue, onRate }: WhyProps) {
 }
 
 function Full({ slowest, isOnly }: { readonly slowest: QueueConsumer; readonly isOnly: boolean }) {
+  const one = useContext(IsJobQueue) ? 'a running job' : 'an unacknowledged message';
   if (slowest.holds_suspect) {
     return (
       <p class="warning">
@@ -112,7 +118,7 @@ function Full({ slowest, isOnly }: { readonly slowest: QueueConsumer; readonly i
   return (
     <p class="warning">
       {isOnly ? 'The consumer is at its prefetch limit' : 'All consumers are at their prefetch limit'}:{' '}
-      <Client of={slowest} /> has held an unacknowledged message for {duration(heldMs(slowest))}.
+      <Client of={slowest} /> has held {one} for {duration(heldMs(slowest))}.
     </p>
   );
 }
