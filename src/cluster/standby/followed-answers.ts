@@ -1,9 +1,9 @@
 /** The maximum number of recovery points that are remembered until the standbys have them. Beyond it, the oldest one is forgotten. */
-const RECOVERY_POINTS_MAX = 120;
+export const RECOVERY_POINTS_MAX = 120;
 
 /**
- * Knows which answers of this node the standbys have. Everything that was answered here before a recovery point began is part of that recovery point,
- * because no node applies later entries until all nodes have taken part in it: see `HeldLeaders`.
+ * Knows which answers of this node the standbys have. Everything that was answered here before a recovery point began is part of each one
+ * whose leaders went on after that: see `leader-rounds.ts`.
  */
 export class FollowedAnswers {
   readonly #hasStandbys: () => boolean;
@@ -16,7 +16,7 @@ export class FollowedAnswers {
     this.#hasStandbys = hasStandbys;
   }
 
-  /** Called when a recovery point begins on this node. `followed`: the number of the newest one that all standbys have. */
+  /** Called when a recovery point begins on this node. `followed`: all standbys have what was answered here before this one began. */
   began(recoveryPoint: number, followed: number): void {
     this.#followed = this.#begun.get(followed) ?? this.#followed;
     this.#begun.set(recoveryPoint, ++this.#now);

@@ -7,8 +7,9 @@ import type { Shortages } from '../metadata/lease-frames.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import type { Peers } from '../peers/peers.ts';
-import { type BeginRequest, HOLD_MS } from './held-leaders.ts';
-import type { RecoveryPoint, RecoveryPointEnd, SentRecoveryPoint } from './recovery-point.ts';
+import { HOLD_MS } from './held-leaders.ts';
+import { LeaderRounds } from './leader-rounds.ts';
+import type { RecoveryPoint, SentRecoveryPoint } from './recovery-point.ts';
 
 /**
  * A standby learns each group separately, so its shards are at different instants. It may continue only from a
@@ -22,8 +23,9 @@ import type { RecoveryPoint, RecoveryPointEnd, SentRecoveryPoint } from './recov
  * 3. The standbys get the recovery point. A standby applies entries only up to a recovery point that it has completely, and its
  *    failover removes the later ones (`recovery-point-follower.ts`).
  *
- * Leaders write and send entries meanwhile, so confirms hardly wait. A node that is not told to go on does so by itself
- * after 100 ms. Then there is no recovery point, and the next attempt gets twice the time, up to 6.4 s.
+ * Leaders write and send entries meanwhile, so confirms hardly wait, not even for a slow node (`leader-rounds.ts`). A node
+ * that is not told to go on does so by itself after 100 ms.
+ * Then there is no recovery point, and the next attempt gets twice the time, up to 6.4 s.
  *
  * Each request to begin a recovery point names the newest one that all standbys have. So each node knows which of its answers
  * they have, and a reader of a database outbox deletes no other rows (`followed-answers.ts`). After a failover, the
@@ -36,8 +38,6 @@ const PERIOD_MS = 1_000;
 const RECOVERY_POINTS_PER_TERM = 2 ** 30;
 /** The maximum time for which leaders wait for a recovery point. If nodes need more, there is no recovery point. */
 const HOLD_MS_MAX = 6_400;
-/** The time for a node's answer, in addition to the time for which leaders wait. */
-const ANSWER_MS = 1_000;
 /** The time for a standby's answer, which may wait behind a snapshot on a slow line. */
 const STANDBY_ANSWER_MS = 20_000;
 /** A standby that has not answered for this time is asked for its state, even if there is no recovery point. */
@@ -81,7 +81,7 @@ export interface RecoveryPointMakerDependencies {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly replicas: () => Replicas;
   readonly peers: Pick<Peers, 'nodes' | 'standbys'>;
-  readonly calls: Pick<NodeCalls, 'all' | 'call'>;
+  readonly calls: Pick<NodeCalls, 'all' | 'call' | 'leaderOf'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Returns the median of the cluster's clocks. */
   readonly wallMs: () => number;
@@ -93,6 +93,7 @@ export interface RecoveryPointMakerDependencies {
  */
 export class RecoveryPointMaker {
   readonly #deps: RecoveryPointMakerDependencies;
+  readonly #rounds: LeaderRounds;
   readonly #states = new Map<NodeId, StandbyState & { readonly heardMs: number }>();
   #beganMs = Number.NEGATIVE_INFINITY;
   /** Leaders get at least as much time between two attempts as one may take from them. */
@@ -107,6 +108,7 @@ export class RecoveryPointMaker {
 
   constructor(deps: RecoveryPointMakerDependencies) {
     this.#deps = deps;
+    this.#rounds = new LeaderRounds(deps);
   }
 
   /** Undefined unless this node leads group 0. */
@@ -174,24 +176,23 @@ export class RecoveryPointMaker {
 
   /** Returns the reason if a group has no leader, or a leader has changed or did not wait. */
   async #find(): Promise<Result<RecoveryPoint, string>> {
-    const { replicas, calls, wallMs } = this.#deps;
+    const { replicas, calls, peers } = this.#deps;
     const { driver, machine } = replicas().metadata;
     const number = driver.raft.term * RECOVERY_POINTS_PER_TERM + ++this.#count;
     const followed = Math.min(...machine.members.standbys().map(id => this.#states.get(id)?.moment ?? 0));
-    const holdMs = this.#holdMs;
-    const beginning: BeginRequest = { moment: number, followed, holdMs };
-    const atMs = wallMs();
-    const named = await calls.all<RecoveryPointEnd[]>('hold', beginning, undefined, holdMs + ANSWER_MS);
-    // The nodes that have named their entries must have held them, even if one has no link any more.
-    const nodes = named.map(({ node }) => node);
-    const held = await calls.all('go-on', number, nodes, holdMs + ANSWER_MS);
-    const ends = new Map(named.flatMap(({ answer = [] }) => answer).map(end => [end[0], end]));
-    if (named.some(({ answer }) => answer === undefined) || held.some(({ answer }) => answer !== true))
-      return failed(TOO_SLOW);
+    const leading = machine.shards.groups.map(group => calls.leaderOf({ kind: 'shard', group }));
+    const linked = [...peers.nodes()];
+    // This node leads group 0.
+    const leaders = [driver.leader!, ...linked.filter(node => leading.includes(node))];
+    if (!leading.every(node => node !== undefined && leaders.includes(node))) return failed(NO_LEADER);
+    const others = linked.filter(node => !leaders.includes(node));
+    const round = await this.#rounds.run({ moment: number, followed, holdMs: this.#holdMs }, leaders, others);
+    if (round === undefined) return failed(TOO_SLOW);
+    const ends = new Map(round.ends.map(end => [end[0], end]));
     const isWhole =
       // The shard map must be as new as the recovery point.
       driver.applied.index >= (ends.get(METADATA_GROUP)?.[1] ?? Number.POSITIVE_INFINITY) &&
       machine.shards.groups.every(group => ends.has(group));
-    return isWhole ? succeeded({ number, atMs, ends: [...ends.values()] }) : failed(NO_LEADER);
+    return isWhole ? succeeded({ number, atMs: round.atMs, ends: [...ends.values()] }) : failed(NO_LEADER);
   }
 }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { slowNodeOf, slowNodeProblem } from '../../../src/admin/collect/slow-node.ts';
 import { keyOf } from './network.ts';
+import { SITE, untilFollowed } from './operator.ts';
 import { ShellCluster, type ShellClusterOptions } from './shell-cluster.ts';
 import { SICKNESSES, sicken } from './sicknesses.ts';
 import { SteadyClient } from './steady-client.ts';
@@ -86,4 +87,37 @@ it('the only node that writes is not slow if shards have one replica', async () 
   for (const name of cluster.names) sicken(cluster, SICKNESSES['a slow disk'], () => name);
   await world.run(8_000);
   expect(slow()).toEqual([]);
+});
+
+it.each(['pauses', 'lost packets'] as const)('a node with %s delays no other one if there is a standby', async name => {
+  const { cluster, world, sick, client } = await scene();
+  cluster.follow(SITE);
+  sicken(cluster, SICKNESSES[name], () => sick);
+  await world.run(10_000);
+  client.takeLongest();
+  // A node learns which of its answers the standby has, although no leader waits for it.
+  const { answers } = cluster.node(sick).cluster!.standbys;
+  const { now } = answers;
+  await world.run(9_000);
+  expect(Math.max(...Object.values(client.takeLongest()))).toBeLessThan(25);
+  expect(answers.before).toBeGreaterThan(now);
+  await untilFollowed(cluster);
+});
+
+it('a distant node that must lead its shard delays no other shard if there is a standby', async () => {
+  const cluster = await ShellCluster.formed({ change: options => ({ ...options, replicasPerShard: 1 }) });
+  const { world, network, names } = cluster;
+  await world.run(10_000);
+  const near = cluster.leaderOf()!.name;
+  const far = names.find(name => name !== near)!;
+  const client = await SteadyClient.start(cluster, near, 'q', 23);
+  expect(cluster.leaderOf(cluster.homeOf('q'))!.name).toBe(near);
+  cluster.follow(SITE);
+  for (const name of names) network.slowLinks.set(keyOf(name, far), 70);
+  await untilFollowed(cluster);
+  await world.run(5_000);
+  client.takeLongest();
+  await untilFollowed(cluster);
+  await world.run(5_000);
+  expect(Math.max(...Object.values(client.takeLongest()))).toBeLessThan(25);
 });
