@@ -211,7 +211,7 @@ const copyWarning = (dataDir: string): string[] => [
 
 const primaryWarning = (alive: readonly string[]): string[] => [
   alive.length === 0
-    ? 'No node of the primary answers.'
+    ? 'No node of the primary answers. They may still serve clients: stop them or block their connections first, because a new DNS entry moves no connected client.'
     : `${alive.join(', ')} of the primary still answer: what clients publish there is lost, until these nodes learn of the failover and exit.`,
   `Nothing was changed. To fail over, add --${ACCEPT_LOSS}.`,
 ];
