@@ -203,3 +203,31 @@ it('shows the status with a warning if the other broker fails to export its defi
     text: expect.stringMatching(/orders.*warning: the definitions were not compared: .* 504/s),
   });
 });
+
+it('names the messages that wait for a time, and says when it is safe to finish', async () => {
+  const far = new HttpTestClient(there.ports[0]!.management);
+  const timer = { 'x-message-ttl': 3_600_000, 'x-dead-letter-exchange': '' };
+  await far.ask('PUT', '/api/queues/shop/timer', { durable: true, arguments: timer });
+  const delaying = { type: 'x-delayed-message', durable: true, arguments: { 'x-delayed-type': 'direct' } };
+  await far.ask('PUT', '/api/exchanges/shop/later', delaying);
+  const publish = (exchange: string, key: string, headers: object) =>
+    far.ask('POST', `/api/exchanges/shop/${exchange}/publish`, {
+      routing_key: key,
+      payload: 'x',
+      payload_encoding: 'string',
+      properties: { headers },
+    });
+  await publish('amq.default', 'timer', {});
+  await publish('amq.default', 'orders', { 'x-opt-delivery-time': Date.now() + 7_200_000 });
+  await publish('later', 'any', { 'x-delay': 7_200_000 });
+  await migrate('begin', '--from', ...other);
+  for (const words of [['plan', '--from', ...other], ['status']]) {
+    const { text } = await migrate(...words);
+    expect(text).toMatch(
+      /safe to finish .* by 2\S+Z .*\n +queue 'timer' in vhost 'shop' \(1 message, TTL 60 minutes\)/,
+    );
+    expect(text).toMatch(
+      /only when they are due.*\n +queue 'orders' in vhost 'shop' \(1 delayed, the next until 2\S+Z\)\n +exchange 'later'/,
+    );
+  }
+});

@@ -215,6 +215,13 @@ export const LOAD: readonly Row[] = [
     full: [program('migration'), program('migration --with warren')],
   },
   {
+    name: 'celery-migration',
+    shows: 'Celery moves from RabbitMQ as the manual says: countdowns end on time, and revoked tasks do not run',
+    needs: 'root micromamba',
+    paths: 'src/cli/migration src/cli/commands/migrate.ts src/services/bridge docs/operate/migration.md',
+    short: [program('celery-migration --install')],
+  },
+  {
     name: 'mqtt',
     shows: 'the cost of an idle MQTT client, and the throughput of QoS 1',
     paths: 'src/protocols/mqtt src/broker/internal/mqtt-queues.ts',

@@ -15,7 +15,9 @@ import { finishMove } from '../migration/finish.ts';
 import { OtherBroker } from '../migration/other-broker.ts';
 import { planText, readPlan } from '../migration/plan-text.ts';
 import { type MovingQueue, movingQueues, nextForAll, nextStep, sidesOf, UNCOPIED } from '../migration/progress.ts';
+import { reasonLines } from '../migration/reason-lines.ts';
 import { recognise, recognised } from '../migration/recognition.ts';
+import { waitsAmong } from '../migration/waits.ts';
 
 const OTHER_FLAGS: readonly FlagSpec[] = [
   {
@@ -48,7 +50,7 @@ async function wantedMove({ flags }: Given): Promise<WantedMove> {
 async function plan(given: Given): Promise<number> {
   const wanted = await wantedMove(given);
   return withAdmin(given.flags, async client => {
-    const found = await readPlan(client, await recognised(client, wanted, undefined));
+    const found = await readPlan(client, await recognised(client, wanted, undefined), new SystemClock().wallMs());
     if (given.flags.has('json')) {
       const queues = found.queues.map(({ vhost, name, messages }) => ({ vhost, name, messages }));
       print(`${JSON.stringify({ queues, messages: found.messages, bytes: found.bytes, remarks: found.rows })}\n`);
@@ -99,7 +101,9 @@ async function status({ flags }: Given): Promise<number> {
     }
     const { old } = sidesOf(client, move);
     const clients = await old.clients(move.vhost);
-    print(`${textTable(COLUMNS, rows)}\n\n${nextForAll(rows, printable(old.name), clients.length)}\n`);
+    const waits = waitsAmong(rows, await old.delaying(move.vhost), new SystemClock().wallMs());
+    print(`${textTable(COLUMNS, rows)}\n\n${nextForAll(rows, printable(old.name), clients.length, waits)}\n`);
+    if (waits.length > 0) print(`\nBefore you finish:\n${reasonLines(waits).join('\n')}\n`);
     // An export needs more permissions and more time than the table.
     const uncopied = await isAnyUncopied(client, move).then(succeeded, failed);
     if (!uncopied.ok) inform(`warning: the definitions were not compared: ${(uncopied.error as Error).message}`);
@@ -135,7 +139,8 @@ export const MIGRATE_COMMANDS: readonly Command[] = [
     name: 'migrate finish',
     flags: CONNECTION_FLAGS,
     help: 'Move the remaining messages, check that the other broker has none left, and remove the bridges',
-    details: 'The command fails while clients are connected to the other broker; you can run it again.',
+    details:
+      'The command fails while clients are connected to the other broker, or delayed messages are not due; you can run it again. The TTL of each moved message starts again: warren migrate status says when it is safe to finish.',
     run: ({ flags }) =>
       withAdmin(flags, async client => finishMove(client, await begunMove(client), new SystemClock())),
   },

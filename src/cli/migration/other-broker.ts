@@ -1,4 +1,5 @@
 import { CLUSTER_ID } from '../../broker/policies/cluster-name.ts';
+import { at } from '../../http-api/paths.ts';
 import { assert } from '../../lib/assert.ts';
 import { parseLongJson } from '../../lib/exact-json.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
@@ -7,8 +8,8 @@ import { BRIDGE_CONSUMER, BRIDGE_EXCHANGE, isBridgeConnection } from '../../serv
 import type { ClusterIdentity } from '../../service-definitions/shovel/cluster-identity.ts';
 import { HttpApi } from './http-api.ts';
 import { endOf, type LinkSource, linkOf, linksIn } from './links.ts';
-import { clientText } from './own-side.ts';
-import { queueLimit } from './queue-limit.ts';
+import { clientText, DELAYING } from './own-side.ts';
+import { expirySettings, queueLimit } from './queue-settings.ts';
 import { isMeant, keyOf, type Side, type SideClient, type SideQueue } from './side.ts';
 
 // Rows in RabbitMQ's HTTP API. A queue whose node is down has no counts.
@@ -23,6 +24,9 @@ interface QueueRow {
   readonly effective_policy_definition?: Readonly<Record<string, unknown>>;
   readonly messages?: number;
   readonly messages_dlx?: number;
+  /** Only Warren has these two. */
+  readonly messages_resting?: number;
+  readonly resting_until?: string;
   readonly message_bytes?: number;
   readonly message_stats?: { readonly publish_details?: { readonly rate?: number } };
 }
@@ -44,6 +48,8 @@ interface ConnectionRow {
 interface ExchangeRow {
   readonly vhost: string;
   readonly name: string;
+  readonly type?: string;
+  /** Only RabbitMQ has it. */
   readonly messages_delayed?: number;
 }
 
@@ -154,6 +160,11 @@ export class OtherBroker implements Side {
       messages: row.messages === undefined ? undefined : row.messages + (row.messages_dlx ?? 0),
       bytes: row.message_bytes ?? 0,
       limit: queueLimit(row.arguments ?? {}, row.effective_policy_definition ?? {}),
+      times: {
+        ...expirySettings(row.arguments ?? {}, row.effective_policy_definition ?? {}),
+        delayed: row.messages_resting ?? 0,
+        nextDueMs: Date.parse(row.resting_until ?? '') || undefined,
+      },
       consumers: consumers === undefined ? undefined : (counts.get(keyOf(row)) ?? 0),
       isPublishedTo: (row.message_stats?.publish_details?.rate ?? 0) > 0,
     }));
@@ -176,9 +187,15 @@ export class OtherBroker implements Side {
 
   async delaying(only: string | undefined): Promise<readonly string[]> {
     const rows = await this.api.get<readonly ExchangeRow[]>('/exchanges');
-    return rows
-      .filter(({ vhost, messages_delayed: count = 0 }) => isMeant(vhost, only) && count > 0)
-      .map(({ name }) => name);
+    const names: string[] = [];
+    for (const row of rows) if (isMeant(row.vhost, only) && (await this.#holdsMessages(row))) names.push(row.name);
+    return names;
+  }
+
+  async #holdsMessages({ vhost, name, type, messages_delayed: count = 0 }: ExchangeRow): Promise<boolean> {
+    if (type !== DELAYING || (await this.overview()).product_name !== 'Warren') return count > 0;
+    const path = `/${at('warren/delays/:vhost/:exchange', vhost, name)}`;
+    return (await this.api.get<{ readonly messages: readonly unknown[] }>(path)).messages.length > 0;
   }
 
   /** RabbitMQ's documentation recommends disabling statistics if Prometheus collects metrics. */

@@ -3,10 +3,10 @@ import type { Table } from '../../http-api/common.ts';
 import { at } from '../../http-api/paths.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import { rowsOf } from '../lib/node-lists.ts';
-import { queueLimit } from './queue-limit.ts';
+import { expirySettings, queueLimit } from './queue-settings.ts';
 import { isMeant, keyOf, type Side, type SideClient, type SideQueue } from './side.ts';
 
-const DELAYING = 'x-delayed-message';
+export const DELAYING = 'x-delayed-message';
 
 /** The cluster of this command line. Connections of its own bridges are not included. */
 export class OwnSide implements Side {
@@ -31,7 +31,8 @@ export class OwnSide implements Side {
     const all: SideQueue[] = [];
     for await (const { queues } of this.#client.stream('listQueues', {})) {
       for (const queue of queues) {
-        const { vhost, name } = queue;
+        const { vhost, name, resting = 0n, restsUntilMs } = queue;
+        const settings = [plain(queue.arguments), policies.get(keyOf(queue)) ?? {}] as const;
         all.push({
           vhost,
           name,
@@ -39,7 +40,12 @@ export class OwnSide implements Side {
           isOfClient: queue.autoDelete || queue.exclusiveOwner !== undefined,
           messages: messagesOf(queue),
           bytes: Number(queue.bytes ?? 0),
-          limit: queueLimit(plain(queue.arguments), policies.get(keyOf(queue)) ?? {}),
+          limit: queueLimit(...settings),
+          times: {
+            ...expirySettings(...settings),
+            delayed: Number(resting),
+            nextDueMs: restsUntilMs === undefined ? undefined : Number(restsUntilMs),
+          },
           consumers: consumers.get(keyOf({ vhost, name })) ?? 0,
           isPublishedTo: false,
         });

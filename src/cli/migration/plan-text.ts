@@ -1,7 +1,5 @@
 import { itemName } from '../../admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
-import { getOrCreate } from '../../lib/maps.ts';
-import { printable } from '../../lib/printable.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import { type ImportedEntry, sendDefinitions } from '../lib/imported-definitions.ts';
@@ -13,24 +11,34 @@ import {
   type PlanRow,
   type PlanStage,
   planMove,
+  warningsOnCelery,
   warningsOnExport,
   warningsOnImport,
   warningsOnLinks,
+  warningsOnWaits,
 } from './plan.ts';
 import { sidesOf } from './progress.ts';
+import { reasonLines } from './reason-lines.ts';
 import { problemWith } from './recognition.ts';
 import { isMeant, queuesText, type SideQueue } from './side.ts';
 
 /** Reads the definitions and queues of both sides without changes. */
-export async function readPlan(client: AdminClient, wanted: WantedMove): Promise<MovePlan> {
+export async function readPlan(client: AdminClient, wanted: WantedMove, nowMs: number): Promise<MovePlan> {
+  const plan = await readDifferences(client, wanted);
+  const exchanges = await sidesOf(client, wanted).old.delaying(wanted.vhost);
+  return { ...plan, rows: [...plan.rows, ...warningsOnWaits(plan.queues, exchanges, nowMs)] };
+}
+
+async function readDifferences(client: AdminClient, wanted: WantedMove): Promise<MovePlan> {
   const { other, to, vhost } = wanted;
-  const { others, missing: moved, differences } = await readDefinitions(client, wanted);
+  const { own, others, missing: moved, differences } = await readDefinitions(client, wanted);
   const parsed = parseDefinitions(moved, { vhost: undefined });
   if (!parsed.ok) throw new AdminError(`the definitions cannot be read: ${parsed.error.join('; ')}`);
   const queues = (await sidesOf(client, wanted).old.queues()).filter(queue => isMeant(queue.vhost, vhost));
   const users = parsed.value.filter(({ kind }) => kind === 'user');
   const first = [
     ...differences,
+    ...warningsOnCelery(to === 'here' ? others : own, vhost),
     ...users.map(
       user => ({ item: itemName(user), verdict: 'created', why: 'with its password and its tags' }) as const,
     ),
@@ -57,13 +65,6 @@ async function unreachable(
 ): Promise<PlanRow[]> {
   const why = await problemWith(client, other, queues);
   return why === undefined ? [] : [{ item: other.name, verdict: 'first', why }];
-}
-
-/** Groups rows by their text, each item once. */
-function groupedByReason(rows: readonly PlanRow[]): ReadonlyMap<string, readonly string[]> {
-  const groups = new Map<string, string[]>();
-  for (const { item, why } of rows) getOrCreate(groups, why, () => []).push(item);
-  return groups;
 }
 
 const SHARED_LOGIN = {
@@ -94,12 +95,8 @@ export function planText({ rows, queues, messages, bytes }: MovePlan): string {
     `To move: ${queuesText(queues.length)} with ${messages} messages (${Math.ceil(bytes / 1e6)} MB), ${duration} once clients have moved.`,
   ];
   for (const [verdict, heading] of Object.entries(HEADINGS)) {
-    const groups = groupedByReason(rows.filter(row => row.verdict === verdict));
-    if (groups.size === 0) continue;
-    lines.push('', `${heading}:`);
-    for (const [why, items] of groups) {
-      lines.push(`  ${printable(why)}`, ...items.map(item => `    ${printable(item)}`));
-    }
+    const reasons = reasonLines(rows.filter(row => row.verdict === verdict));
+    if (reasons.length > 0) lines.push('', `${heading}:`, reasons.join('\n'));
   }
   return `${lines.join('\n')}\n`;
 }

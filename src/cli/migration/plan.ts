@@ -1,12 +1,14 @@
 import { type Definition, itemName } from '../../admin/definitions/definitions.ts';
 import { QUEUE_ARGUMENTS } from '../../broker/arguments/queue-arguments.ts';
+import { isCeleryBroadcast } from '../../broker/topology/celery.ts';
 import type { ImportedEntry } from '../lib/imported-definitions.ts';
 import { DECLARE_OTHERWISE } from './definitions.ts';
 import { endOf, linksIn } from './links.ts';
 import { entriesOf } from './moved-definitions.ts';
 import type { Definitions } from './other-broker.ts';
-import { limitText, type QueueLimit } from './queue-limit.ts';
-import { queueText, type SideQueue } from './side.ts';
+import { limitText, type QueueLimit } from './queue-settings.ts';
+import { isMeant, queueText, type SideQueue } from './side.ts';
+import { ttlKindOf, waitsAmong } from './waits.ts';
 
 /**
  * `first`: must be changed before the move begins. `last`: must be done before it can end. `meanwhile`: matters while clients are on both
@@ -42,6 +44,13 @@ const REPLIES: PlanRow = {
   verdict: 'meanwhile',
   why: 'replies do not cross: move them together',
 };
+const EMPTY_TIMER =
+  'these queues are empty now, but let messages wait for a TTL, which starts again if finish moves them: warren migrate status says when it is safe to finish';
+const REVOCATIONS: PlanRow = {
+  item: 'Celery workers',
+  verdict: 'meanwhile',
+  why: 'revocations do not cross, so revoked tasks would run: see docs/operate/migration.md#celery',
+};
 const LEFT: readonly ImportedEntry['outcome'][] = ['unsupported', 'dangling', 'failed'];
 
 /** Separates the queues that move from those that stay. `warnings` are about the definitions. */
@@ -70,6 +79,24 @@ export function planMove(warnings: readonly PlanRow[], all: readonly SideQueue[]
 
 const limitWarning = (limit: QueueLimit): string =>
   `the limit of ${limitText(limit)} counts on each side; if both together have more at the end, start consumers or raise the limit before you finish`;
+
+/** Returns the queues and exchanges whose messages wait for a time. */
+export function warningsOnWaits(queues: readonly SideQueue[], exchanges: readonly string[], nowMs: number): PlanRow[] {
+  const pairs = queues.map(old => ({ old }));
+  const empty = pairs.filter(pair => pair.old.messages === 0 && ttlKindOf(pair) === 'timer');
+  return [
+    ...waitsAmong(pairs, exchanges, nowMs),
+    ...empty.map(({ old }) => ({ item: `queue ${queueText(old)}`, why: EMPTY_TIMER })),
+  ].map(({ item, why }) => ({ item, verdict: 'last', why }));
+}
+
+/** `definitions`: those of the old broker. */
+export const warningsOnCelery = (definitions: Definitions, only: string | undefined): PlanRow[] =>
+  entriesOf(definitions, 'exchanges').some(
+    ({ vhost, name }) => isMeant(String(vhost), only) && isCeleryBroadcast(String(name)),
+  )
+    ? [REVOCATIONS]
+    : [];
 
 /** Returns the commands that end the other broker's shovels and federation links, which it counts as clients. */
 export const warningsOnLinks = (others: Definitions, vhost: string | undefined): PlanRow[] =>

@@ -2,7 +2,7 @@ import type { AdminClient } from '../lib/admin-client.ts';
 import type { Move } from './bridges.ts';
 import { refusedQueues } from './definitions.ts';
 import { isIdle, type MovingQueue, whyIdle } from './progress.ts';
-import { limitText } from './queue-limit.ts';
+import { limitText } from './queue-settings.ts';
 import { isMeant, keyOf, listed, queueText, type Side, type SideQueue } from './side.ts';
 
 /** Returns why a move cannot end yet, with advice, in one line. */

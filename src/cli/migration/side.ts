@@ -1,4 +1,4 @@
-import type { QueueLimit } from './queue-limit.ts';
+import type { QueueLimit, QueueTimes } from './queue-settings.ts';
 
 /** A queue of one of the two brokers of a move. */
 export interface SideQueue {
@@ -11,6 +11,7 @@ export interface SideQueue {
   readonly messages: number | undefined;
   readonly bytes: number;
   readonly limit: QueueLimit | undefined;
+  readonly times?: QueueTimes;
   /** The number of consumers except the bridge. Undefined if the broker does not report it. */
   readonly consumers: number | undefined;
   readonly isPublishedTo: boolean;
