@@ -36,7 +36,7 @@ export interface MessageFields {
   readonly isWhole?: boolean | undefined;
   /** Set for a message that an operator, a task or a backup stores again. It implies `isWhole` and `isMoved`. */
   readonly again?: StoredAgain | undefined;
-  /** When a message that was in a queue before was published, in ms since 1970, if this is known. */
+  /** When a message that was in a queue before was published, in ms since 1970, if this is known. A restored stream keeps it. */
   readonly publishedMs?: number | undefined;
   /** Set for a message from the history of its queue, so that the history does not store it again. */
   readonly isReplayed?: boolean | undefined;

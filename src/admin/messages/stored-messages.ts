@@ -20,6 +20,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
 import { failed } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';
 import { ownTimeOf, validTime } from '../../message/delivery-time.ts';
 import {
@@ -128,6 +129,7 @@ export class BackupReader {
   }
 
   async *#readQueue(queue: QueueRecord): AsyncGenerator<Result<readonly StoredPiece[]>> {
+    const hasArrivals = isStream(queue.arguments);
     let from: QueuePosition | undefined;
     do {
       const request = { from, countMax: COUNT, skip: 0, bytesMax: PIECE_BYTES, areNoted: true };
@@ -139,7 +141,11 @@ export class BackupReader {
       const pieces: StoredPiece[] = [];
       for (const row of page.value.rows) {
         const hasHeader = seemsToNeedRelease(decodeMessageBlock(row.block).properties);
-        pieces.push({ ...pieceOf(row, row.block.length), needsRelease: hasHeader ? row.needsRelease : undefined });
+        pieces.push({
+          ...pieceOf(row, row.block.length),
+          needsRelease: hasHeader ? row.needsRelease : undefined,
+          arrivedAtMs: hasArrivals ? row.cameMs : undefined,
+        });
         if (row.block.length === row.length) continue;
         yield { ok: true, value: pieces.splice(0) };
         for await (const piece of this.#restOf(queue, row)) {
@@ -292,7 +298,16 @@ class MessageStorer {
     const stored = results.filter(result => result.ok && result.value !== 'full').length;
     this.#note(queue.vhost, queue.name, stored);
     const failure = results.filter(result => !result.ok).find(result => !hasExpired(result));
-    return failure ?? { ok: true, value: { stored, refused: messages.length - stored } };
+    const tooOld = this.#countTooOld(queue, messages);
+    return failure ?? { ok: true, value: { stored, refused: messages.length - stored, tooOld } };
+  }
+
+  #countTooOld(queue: QueueRecord, messages: readonly EarlierMessage[]): number {
+    const { gateway, clock } = this.#deps;
+    const maxAgeMs = gateway.settings.of(queue).stream?.maxAgeMs;
+    if (maxAgeMs === undefined || gateway.version < VERSIONS.v1_0_0) return 0;
+    const nowMs = clock.wallMs();
+    return messages.filter(({ arrivedMs }) => arrivedMs !== undefined && arrivedMs + maxAgeMs <= nowMs).length;
   }
 
   async #storeSingle(place: BackupLocation, messages: EarlierMessage[], single: SingleQueue): Promise<Result<Stored>> {
@@ -310,7 +325,7 @@ class MessageStorer {
   }
 
   #fieldsOf(
-    { block, expiresAtMs, notBeforeMs, needsRelease }: StoredPiece,
+    { block, expiresAtMs, notBeforeMs, needsRelease, arrivedAtMs }: StoredPiece,
     more: readonly StoredPiece[],
   ): EarlierMessage {
     const { exchange, routingKey, properties, body } = decodeMessageBlock(block);
@@ -320,7 +335,8 @@ class MessageStorer {
     const isRetry = (validTime(ownTimeOf(properties, () => nowMs)).notBeforeMs ?? 0) <= nowMs;
     const again = { deliveryCount: 0, isAboveLimit: true };
     const whole = [body, ...more.map(piece => piece.block)];
-    return { exchange, routingKey, properties, body: whole, ttlMs, notBeforeMs, isRetry, needsRelease, again };
+    const times = { ttlMs, notBeforeMs, arrivedMs: arrivedAtMs && Math.min(arrivedAtMs, Math.ceil(nowMs)) };
+    return { exchange, routingKey, properties, body: whole, ...times, isRetry, needsRelease, again };
   }
 }
 

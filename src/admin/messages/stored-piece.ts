@@ -10,6 +10,8 @@ export interface StoredPiece {
   readonly notBeforeMs?: number | undefined;
   /** Whether the message needs the release in its header. Undefined: it has no such header, or the backup is of an earlier release. */
   readonly needsRelease?: boolean | undefined;
+  /** When the message arrived in its stream. Undefined in other queues, and in backups of releases before 1.0.0. */
+  readonly arrivedAtMs?: number | undefined;
   /** The place of the message in its queue. */
   readonly position?: number | undefined;
   /** Whether the message left its queue before all of it was read. */
@@ -54,4 +56,6 @@ export interface Stored {
   readonly refused: number;
   /** Only in the restore of a single queue: an earlier one has stored them. */
   readonly skipped?: number;
+  /** The stored messages that are older than the maximum age of their stream. */
+  readonly tooOld?: number;
 }

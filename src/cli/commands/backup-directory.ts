@@ -59,6 +59,11 @@ const delayingExchangesOf = ({ topology }: StoppedCluster): Place[] =>
     .map(({ vhost, name }) => ({ vhost, exchange: name }));
 
 const sourceOf = (cluster: StoppedCluster): Source => ({
+  origin: {
+    clusterId: cluster.clusterId,
+    isOfDirectory: true,
+    ...(cluster.atMs !== undefined && { stateAtMs: BigInt(Math.floor(cluster.atMs)) }),
+  },
   places: async () => [
     ...delayingExchangesOf(cluster),
     ...queuesOf(cluster).map(({ vhost, name }) => ({ vhost, queue: name })),

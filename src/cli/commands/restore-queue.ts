@@ -12,7 +12,7 @@ import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import type { OpenBackup } from '../lib/backup-file.ts';
 import { checkBackup, countText, reportGaps } from '../lib/backup-records.ts';
-import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
+import { complain, EXIT_OK, EXIT_PARTLY, print, printLines } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
 import { vhostIn } from '../lib/vhost-option.ts';
 
@@ -25,7 +25,7 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
   // The digest does not depend on the file, so that two backups of the same data count as one.
   const hash = createHash('sha256').update(JSON.stringify([vhost, name]));
   const gaps: string[] = [];
-  const document = await checkBackup(backup, request => {
+  const { document, origin } = await checkBackup(backup, request => {
     const isConcerned = request.vhost === '' || (request.vhost === vhost && request.queue === name);
     if (request.gap !== undefined && isConcerned) gaps.push(request.gap.text);
     for (const { position, block } of messagesOf(request)) hash.update(`${position} ${block.length} `).update(block);
@@ -61,6 +61,7 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
       print(
         `${countText(skipped)} skipped, which an earlier restore has stored, or whose jobs were cancelled; --again repeats the stored ones\n`,
       );
+    printLines([origin]);
     if (lives.mayLoseSteps && stored > 0) complain(`${STEPS_WARNING}, with --again`);
     reportGaps(backup, gaps);
     if (refused === 0) return gaps.length === 0 ? EXIT_OK : EXIT_PARTLY;

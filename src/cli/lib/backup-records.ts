@@ -1,6 +1,14 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
-import { type StoreMessagesRequest, StoreMessagesRequestSchema } from '../../gen/warren/v1/admin_pb.ts';
+import { timeText } from '../../broker/operators/problem.ts';
+import { CLUSTER_NAME } from '../../broker/policies/cluster-name.ts';
+import {
+  type BackupOrigin,
+  type StoreMessagesRequest,
+  StoreMessagesRequestSchema,
+} from '../../gen/warren/v1/admin_pb.ts';
+import { SystemClock } from '../../lib/clock.ts';
 import { parseLongJson } from '../../lib/exact-json.ts';
+import { printable } from '../../lib/printable.ts';
 import { type AddRecord, isStream, type OpenBackup } from './backup-file.ts';
 import { complain, inform, printLines } from './command.ts';
 import { type ShowProgress, withProgress } from './progress-line.ts';
@@ -19,6 +27,7 @@ type PageOfPlace = Pick<Page, 'messages' | 'knownIds' | 'setByOperator'>;
 
 /** A running cluster, or a data directory. */
 export interface Source {
+  readonly origin: Pick<BackupOrigin, 'clusterId' | 'isOfDirectory' | 'stateAtMs'>;
   /** Without exclusive queues, which end with their connections. */
   places(): Promise<readonly Place[]>;
   definitions(): AsyncIterable<{ readonly json: Uint8Array }> | Iterable<{ readonly json: Uint8Array }>;
@@ -38,10 +47,12 @@ export async function saveAll(source: Source, add: AddRecord, show: ShowProgress
     await add('messages', toBinary(StoreMessagesRequestSchema, request));
     show(`${step}: ${countText(count)} so far`);
   };
+  const origin = { ...source.origin, beganAtMs: BigInt(Math.floor(new SystemClock().wallMs())) };
   show('saving the definitions');
   // The list comes first, so that the definitions have every place whose messages are saved.
   const places = await source.places();
   for await (const { json } of source.definitions()) await add('definitions', json);
+  await save('saving the definitions', { origin });
   // A job that runs again after a restore publishes its next job again. An id that is newer than the first job would drop the next one.
   for (const place of places.filter(({ queue }) => queue !== undefined)) {
     for await (const { messages = [], knownIds, setByOperator } of source.read({ ...place, withoutMessages: true })) {
@@ -82,20 +93,39 @@ export type Document = Readonly<Record<string, unknown>>;
 
 export const percentText = (done: number, total: number): string => `${Math.floor((100 * done) / total)} %`;
 
-/** Reads a whole backup, and returns its definitions. `take` gets each other record with its size. */
+/** Reads a whole backup, and returns its definitions and a sentence about its origin. `take` gets each other record with its size. */
 export async function checkBackup(
   backup: OpenBackup,
   take: (request: StoreMessagesRequest, bytes: number) => void,
-): Promise<Document> {
+): Promise<{ readonly document: Document; readonly origin: string }> {
   const pieces: Buffer[] = [];
+  let origin: BackupOrigin | undefined;
   let checkedBytes = 0;
   await withProgress(async show => {
     for await (const { kind, bytes } of backup.records()) {
       if (kind === 'definitions') pieces.push(bytes);
-      else take(fromBinary(StoreMessagesRequestSchema, bytes), bytes.length);
+      else {
+        const request = fromBinary(StoreMessagesRequestSchema, bytes);
+        origin ??= request.origin;
+        take(request, bytes.length);
+      }
       checkedBytes += bytes.length;
       show(`checking the file: ${percentText(checkedBytes, backup.size)}`);
     }
   });
-  return parseLongJson(Buffer.concat(pieces).toString()) as Document;
+  const document = parseLongJson(Buffer.concat(pieces).toString()) as Document;
+  return { document, origin: printable(`${backup.name} is ${originText(document, origin)}`) };
+}
+
+function originText(document: Document, origin: BackupOrigin | undefined): string {
+  const parameters = (document.global_parameters ?? []) as readonly Document[];
+  const name = parameters.find(one => one.name === CLUSTER_NAME.name)?.value || document.original_cluster_name;
+  const id = origin?.clusterId;
+  const names = [...(name ? [`'${name}'`] : []), ...(id ? [`with the id ${id}`] : [])];
+  const cluster = `a backup of ${names.length === 0 ? 'an unknown cluster' : `the cluster ${names.join(' ')}`}`;
+  if (origin === undefined) return `${cluster}; the release that made it has not recorded its time`;
+  const made = `${cluster}, made at ${timeText(Number(origin.beganAtMs))}`;
+  if (origin.stateAtMs !== undefined)
+    return `${made} from a standby, as it was at ${timeText(Number(origin.stateAtMs))}`;
+  return origin.isOfDirectory ? `${made} from the data directory of a stopped node` : made;
 }

@@ -86,6 +86,10 @@ export class StoppedCluster {
     this.stored = new BackupReader({ questions, gateway: metadata, clock });
   }
 
+  get clusterId(): string {
+    return this.#survivor.metadata.clusterId ?? this.#survivor.formation.clusterId;
+  }
+
   definitions(): Iterable<string> {
     const { access, topology, parameters } = this.#survivor.metadata;
     return exportDefinitions({ access, topology, parameters, clusterName: '', version: VERSION }, undefined);

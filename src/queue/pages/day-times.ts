@@ -93,6 +93,20 @@ export class DayTimes extends StatePage {
     if (periods.length > PERIODS_MAX) this.#joinTwo();
   }
 
+  /** Returns the shard time for a message that arrived in another cluster at this time of day. Ranges include it from now on. */
+  adopt(tracker: Pick<PageTracker, 'touch'>, dayMs: number): number {
+    const i = this.#periods.findLastIndex(period => dayIn(period, period.fromMs) <= dayMs);
+    const period = this.#periods[i];
+    if (period === undefined) return dayMs;
+    if (period.lastDayMs < dayMs) {
+      tracker.touch(this);
+      // A shard that began with an offset has no entries in its first period, so no lag needs to be allowed for.
+      const isEmpty = i === 0 && period.lastDayMs === LAG_MAX_MS;
+      this.#periods[i] = { ...(isEmpty ? SAME : period), lastDayMs: dayMs };
+    }
+    return this.#within(i, timeOfShard(dayMs, period.fromMs, period));
+  }
+
   /** The time of day at a past or future shard time. 0 and undefined stand for no time, and stay as they are. */
   dayMs(timeMs: number): number;
   dayMs(timeMs: number | undefined): number | undefined;

@@ -153,8 +153,8 @@ export const WORLD_MUTANTS: readonly Mutant[] = [
     name: 'lag-forgotten-in-checkpoint',
     breaks: 'a change of the offset to the time of day is missing from checkpoints (R28)',
     file: 'src/queue/pages/day-times.ts',
-    find: 'tracker.touch(this);',
-    replace: '',
+    find: 'return;\n    tracker.touch(this);',
+    replace: 'return;',
     runsMax: 200,
   },
   {

@@ -68,13 +68,22 @@ const withoutAbsent = ({ paused, rate, parts, stoppedReleases }: SetByOperator) 
   ...(parts !== undefined && { parts }),
 });
 
-const storedMessage = ({ expiresAtMs, notBeforeMs, needsRelease, position, streamOffsets, ...piece }: StoredPiece) => ({
+const storedMessage = ({
+  expiresAtMs,
+  notBeforeMs,
+  arrivedAtMs,
+  needsRelease,
+  position,
+  streamOffsets,
+  ...piece
+}: StoredPiece) => ({
   ...piece,
   ...(streamOffsets && { streamOffsets }),
   ...(position !== undefined && { position: BigInt(position) }),
   ...(needsRelease !== undefined && { needsRelease }),
   ...(expiresAtMs === undefined ? {} : { expiresAtMs: BigInt(Math.round(expiresAtMs)) }),
   ...(notBeforeMs === undefined ? {} : { notBeforeMs: BigInt(Math.ceil(notBeforeMs)) }),
+  ...(arrivedAtMs === undefined ? {} : { arrivedAtMs: BigInt(Math.ceil(arrivedAtMs)) }),
 });
 
 /** Returns the handler of one call. It stores the messages of each request, and answers when they are stored. */
@@ -99,21 +108,23 @@ export function storeMessages(management: Management) {
     if (placed?.ok === false) return { ok: false, error: fromBrokerError(placed.error) };
     const result = await storer.store(
       { vhost, queue, exchange, deadLetters },
-      messages.map(({ block, continues, gone, expiresAtMs, notBeforeMs, needsRelease }) => ({
+      messages.map(({ block, continues, gone, expiresAtMs, notBeforeMs, arrivedAtMs, needsRelease }) => ({
         block,
         needsRelease,
         continues,
         gone,
         expiresAtMs: expiresAtMs === undefined ? undefined : Number(expiresAtMs),
         notBeforeMs: notBeforeMs === undefined ? undefined : Number(notBeforeMs),
+        arrivedAtMs: arrivedAtMs === undefined ? undefined : Number(arrivedAtMs),
       })),
       request.singleQueue,
     );
     if (!result.ok) return { ok: false, error: fromBrokerError(result.error) };
-    const { stored, refused, skipped } = result.value;
+    const { stored, refused, skipped, tooOld = 0 } = result.value;
     const answer = {
       messageCount: BigInt(stored),
       refused: BigInt(refused),
+      tooOld: BigInt(tooOld),
       hasJobStates,
       ...(skipped !== undefined && { skipped: BigInt(skipped) }),
     };

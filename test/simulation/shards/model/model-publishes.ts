@@ -215,7 +215,11 @@ export class ModelPublishes {
       const expiryMs = this.#queues.timeMs + lifeMs;
       const bytes = bytesOf(pieces);
       const cameMs = this.#queues.timeMs;
-      const times = { cameMs, expiryMs, priority: ownPriority };
+      const times = {
+        cameMs: isRestored ? this.#restoredMs(queue, about.publishedMs) : cameMs,
+        expiryMs,
+        priority: ownPriority,
+      };
       const isOrdered = isMoved && keepsLast(queue.config) && this.#queues.version >= VERSIONS.storedAgain;
       const isNamed = !known.includes(queue) || keepsLast(queue.config);
       const id = takers.includes(queue) && isNamed ? idFor(queue, ids) : undefined;
@@ -281,6 +285,13 @@ export class ModelPublishes {
     if (full.length > 0) return REFUSED;
     if (letter !== undefined) this.#queues.deadLetters.known.add(letter);
     return undefined;
+  }
+
+  /** A stream keeps the time of a message from a backup, as far as its order allows. */
+  #restoredMs(queue: ModelQueue, publishedMs: number): number {
+    const { timeMs, version, dayTimes } = this.#queues;
+    if (!isStream(queue) || publishedMs === 0 || version < VERSIONS.v1_0_0) return timeMs;
+    return Math.min(timeMs, Math.max(queue.ready.at(-1)?.cameMs ?? 0, dayTimes.adopt({ touch() {} }, publishedMs)));
   }
 
   /** Under a shared limit, a queue that drops messages keeps one for each consumer with room. */

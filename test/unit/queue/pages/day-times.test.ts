@@ -69,3 +69,20 @@ it.each(seeds(5))('has each entry in the range of its time of day after more cha
   });
   expect(missed).toEqual([]);
 });
+
+it.each([
+  ['before the shard began', 50_000],
+  ['while the shard was idle', 150_000],
+  ['in the present period', 250_000],
+])('finds a restored message that arrived %s', (_, dayMs) => {
+  const times = after([
+    [100_000, 0],
+    [200_000, 700],
+  ]);
+  const timeMs = times.adopt({ touch() {} }, dayMs);
+  times.adopt({ touch() {} }, dayMs + 1_000);
+  expect(times.dayMs(timeMs)).toBe(dayMs);
+  expect(timeMs - times.sinceMs(dayMs)).toBeGreaterThanOrEqual(0);
+  expect(times.sinceMs(dayMs + 100)).toBeGreaterThan(timeMs);
+  expect([times.untilMs(dayMs - 100) < timeMs, times.untilMs(dayMs) > timeMs]).toEqual([true, true]);
+});

@@ -142,3 +142,17 @@ it('replaces the message from which it was made, but no later one', () => {
   expect(outcomes(driver.run(ALICE, again('a4', { replaces })))).toEqual([{ kind: 'outdated' }]);
   expect(rest(driver)).toEqual(['a3']);
 });
+
+it('a stream keeps the times of restored messages, in their order and not in the future', () => {
+  const restored =
+    (publishedMs: number | undefined): Write =>
+    out =>
+      writeEnqueue(out, [QUEUE], { ...message('a'), publishedMs, again: { deliveryCount: 0, isAboveLimit: true } });
+  const driver = queueWith({ stream: {} });
+  driver.waitedMs = 9_000;
+  const nowMs = driver.index + driver.waitedMs;
+  driver.run(ALICE, ...[100, 300, 200, undefined, 20_000].map(restored));
+  checkInvariants(driver.machine);
+  const stream = driver.machine.streamView(QUEUE)!;
+  expect([0, 1, 2, 3, 4].map(offset => stream.messageAt(offset).arrivedMs)).toEqual([100, 300, 300, nowMs, nowMs]);
+});
