@@ -1,4 +1,5 @@
 import { durationText, messagesText, timeText } from '../../broker/operators/problem.ts';
+import { isCeleryDelayQueue } from '../../broker/topology/celery.ts';
 import { queueText, type SideQueue } from './side.ts';
 
 /**
@@ -25,8 +26,6 @@ export interface Wait {
   readonly why: string;
 }
 
-/** From one of these queues, a countdown of Celery passes through those with half the TTL, a quarter, and so on. */
-const CELERY_LEVEL = /celery_delayed_\d+$/;
 /** Later times are not shown: a TTL can be longer than a date can be. */
 const SHOWN_MS_MAX = 100 * 365 * 24 * 60 * 60_000;
 
@@ -64,7 +63,8 @@ export function waitsAmong(pairs: readonly QueuePair[], exchanges: readonly stri
   ];
 }
 
-const emptyInMs = ({ name, times }: SideQueue): number => times!.ttlMs! * (CELERY_LEVEL.test(name) ? 2 : 1);
+/** A countdown of Celery goes on through the queues with half the TTL, a quarter, and so on. */
+const emptyInMs = ({ name, times }: SideQueue): number => times!.ttlMs! * (isCeleryDelayQueue(name) ? 2 : 1);
 
 function itemOf(kind: WaitKind, queue: SideQueue): string {
   const { ttlMs, delayed } = queue.times!;
