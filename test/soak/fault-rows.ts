@@ -248,6 +248,15 @@ export const FAULTS: readonly Row[] = [
     release: 'full',
   },
   {
+    name: 'outliving-workers',
+    shows:
+      'a worker with leases outlives 20 failovers, forced switchovers, recoveries and older disks each, and no job ends without a run of its own',
+    paths: `src/cluster/standby src/cluster/recovery src/queue/rules/settling/leases.ts
+      src/queue/rules/remembering/lease-holders.ts src/client/consuming`,
+    short: [program('outliving-workers --rounds 1')],
+    full: [program('outliving-workers')],
+  },
+  {
     name: 'standby-manual',
     shows: 'the commands of the manual work on a cluster with a standby',
     paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
