@@ -177,13 +177,14 @@ export class ShardLeaderRole implements ShardLeaderPort {
     return this.#isServing;
   }
 
-  /** Called when this node leads and has applied the entries of earlier leaders. */
-  serve(): void {
+  /** Called when this node leads and has applied the entries of earlier leaders. `restarted`: this node, if it is the only voter and has just started. */
+  serve(restarted?: NodeId): void {
     this.#isServing = true;
     this.#raisedTo = 0;
     this.#fencing.clear();
     // The first commands of an epoch: all client sessions are then fenced or restarted.
     if (this.#deps.isJustRecovered?.()) this.#keepQueuesOf(this.#deps.machine.sessionNodes());
+    else if (restarted !== undefined && this.#deps.machine.version < VERSIONS.v1_0_0) this.#fenceWorkersOf(restarted);
     this.#proposePendingChanges();
     for (const { request, link } of this.#early.values()) this.attach(request, link);
     this.#early.clear();
@@ -382,6 +383,15 @@ export class ShardLeaderRole implements ShardLeaderPort {
     }
     this.#removeNames();
     this.#settings.step();
+  }
+
+  /**
+   * Until an upgrade is finished, consumers with keys keep their credit in a new term (R41). A single node may have started from an older
+   * disk, so its first command ends those of its earlier starts, before a message can get the receipt of a lost one.
+   */
+  #fenceWorkersOf(node: NodeId): void {
+    for (const started of this.#deps.machine.incarnationsWithKeys(node))
+      this.#propose(out => writeCommand(out, { kind: 'fence', node, incarnation: started }));
   }
 
   /** Keeps the auto-delete queues of the nodes' consumers: see `keepQueues`. Returns false if the log has no room now. */

@@ -35,8 +35,6 @@ interface Loss {
   readonly nodes: number;
   readonly hasStandby?: true;
   readonly endsLeases?: true;
-  /** Whether only the behaviour of this release prevents the fault, so the upgrade must be finished. */
-  readonly needsUpgrade?: true;
   /** The entries after this call are lost. */
   readonly cut: (cluster: ShellCluster, random: Random) => Promise<Resume>;
 }
@@ -117,7 +115,7 @@ export const LOSSES = {
       };
     },
   },
-  'older disk of a single node': { nodes: 1, needsUpgrade: true, cut: olderDisks },
+  'older disk of a single node': { nodes: 1, cut: olderDisks },
   restore: {
     nodes: 1,
     async cut(cluster) {
@@ -269,7 +267,7 @@ class LostEndRun {
 /** Without `name`, the seeds take turns with the losses. In every third round, the upgrade from the previous release is not finished. */
 export async function runLostEnd(seed: number, name = LOSS_NAMES[seed % LOSS_NAMES.length]!) {
   const loss: Loss = LOSSES[name];
-  const isUpgrading = Math.floor(seed / LOSS_NAMES.length) % 3 === 2 && !loss.needsUpgrade;
+  const isUpgrading = Math.floor(seed / LOSS_NAMES.length) % 3 === 2;
   const cluster = await ShellCluster.formed({
     seed,
     nodes: loss.nodes,
