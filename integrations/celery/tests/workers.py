@@ -100,7 +100,7 @@ class Workers(Scene):
         node = HangingNode(self.stack)
         api = f"warren_celery:Results+http://127.0.0.1:{CLUSTER['amqp'][0] + 10_000}"
         urls = [self.vhost.url("amqp", node.address), self.vhost.urls[1]]
-        settings = {**self.settings, "broker_url": urls, "broker_heartbeat": 2, "result_backend": api}
+        settings = {**self.settings, "broker_url": urls, "broker_heartbeat": 5, "result_backend": api}
         self.stack.enter_context(worker(settings, processes=1))
         for _ in range(2):
             self.assertEqual((self.s("add", 1, 1) | self.s("add", 1)).delay().get(timeout=2 * LIMIT_SECONDS), 3)

@@ -55,7 +55,7 @@ def _limit_waits(silence_seconds: float) -> None:
             return original(connection, timeout)
         while True:
             with suppress(socket.timeout):
-                return original(connection, 2 * connection.heartbeat or silence_seconds)
+                return original(connection, 2 * connection.heartbeat if connection.heartbeat else silence_seconds)
             if connection.heartbeat or not _greets(connection):
                 _cut(connection)
                 raise RecoverableConnectionError(f"{connection.host} does not answer")
