@@ -1,4 +1,3 @@
-import { assert } from '../lib/assert.ts';
 import type { NodeId, Term } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { Core } from './core.ts';
@@ -21,6 +20,13 @@ import { voteResult } from './quorum.ts';
  * the leader's process is known to have ended, and 0.2 seconds after its own start unless it hears a leader. In these
  * two cases, the followers take turns in an order that all of them know.
  *
+ * An election needs two syncs in a row, which on slow disks take longer than any of these times. So:
+ *
+ * - A candidate whose time is over asks for pre-votes again, but still counts the votes of its term.
+ * - A replica whose vote waits for a slow disk neither campaigns nor grants pre-votes.
+ * - A replica with a slow disk backs off after each campaign that it learns of, for the time of two of its writes.
+ *   Replicas with healthy disks never back off, so a split vote among them costs no more time.
+ *
  * A learner campaigns, too, after a candidate with a shorter log has asked for its vote (`isLogNeeded`). The change
  * that makes learner D a voter may be in the log of only one node, A, while D has a later entry than A. Then A needs
  * D's vote, D refuses because its own log is ahead, and no other node can win. Raft allows D's campaign: a candidate
@@ -39,6 +45,8 @@ const HINTED_ATTEMPTS_MAX = 6;
 const HEARD_TICKS = 4;
 /** The number of quick campaigns after a start. They last for some seconds, because the other nodes may need longer to start. */
 const FIRST_ATTEMPTS_MAX = 20;
+/** The longest backoff, in election timeouts. One write that hung says little about the next ones. */
+const BACKOFF_TIMEOUTS_MAX = 20;
 /** More terms than a group usually has between a copy of a disk and its use. */
 const SKIPPED_TERMS_MIN = 1_000;
 
@@ -55,7 +63,7 @@ export function campaign(core: Core, reason: CampaignReason): void {
   retrySoon(core);
   const request = { force: reason === 'leader-gone', type: 'pre-vote-request', term: core.term + 1 } as const;
   for (const voter of otherVoters(core)) core.send(voteRequest(core, voter, request));
-  countVote(core, core.id, true);
+  countPreVote(core, core.id, true);
 }
 
 /**
@@ -90,7 +98,7 @@ export function expectNoLeader(core: Core): void {
 export function silenceEnded(core: Core, { isUnchecked }: { readonly isUnchecked: boolean }): void {
   if (core.leader !== undefined) return;
   if (isUnchecked) core.skippedTerms = core.random.integer(SKIPPED_TERMS_MIN, 2 * SKIPPED_TERMS_MIN);
-  if (core.role !== 'pre-candidate') return;
+  if (core.preVotes === undefined) return;
   core.hintedAttempts = FIRST_ATTEMPTS_MAX;
   core.campaignIn = 1 + ticksUntilTurn(core, undefined);
 }
@@ -125,6 +133,10 @@ function retrySoon(core: Core): void {
 
 /** One tick of a follower, pre-candidate or candidate: it campaigns when no leader was heard for the election timeout (Raft 5.2). */
 export function tickElection(core: Core): void {
+  if (backsOff(core)) {
+    reached('raft.election-backs-off');
+    return;
+  }
   core.electionElapsed += 1;
   if (core.campaignIn !== undefined) {
     core.campaignIn -= 1;
@@ -143,15 +155,19 @@ export function tickElection(core: Core): void {
   else core.leader = undefined;
 }
 
+/** Whether the latest election may still succeed, if the disks of the others are as slow as this one. */
+function backsOff(core: Core): boolean {
+  if (core.election === undefined) return false;
+  const backoffTicks = Math.min(2 * core.slowWriteTicks, BACKOFF_TIMEOUTS_MAX * core.options.electionTimeoutTicks);
+  return core.isVoteLate || core.ticks - core.election.knownAt < backoffTicks;
+}
+
 /** Counts answers to the current campaign, and ignores those to earlier ones. */
 export function stepVoteResponse(core: Core, response: VoteResponse): void {
-  if (response.type === 'pre-vote-response') {
-    if (core.role !== 'pre-candidate') return;
-    if (response.granted && response.term !== core.term + 1) return;
-  } else if (core.role !== 'candidate') {
-    return;
-  }
-  countVote(core, response.from, response.granted);
+  const { type, from, granted, term } = response;
+  if (type === 'pre-vote-response') {
+    if (!granted || term === core.term + 1) countPreVote(core, from, granted);
+  } else if (core.role === 'candidate') countVote(core, from, granted);
 }
 
 /** Counts this replica's vote for itself, now that it is on disk. */
@@ -167,20 +183,20 @@ function startElection(core: Core, { force }: { readonly force: boolean }): void
   for (const voter of otherVoters(core)) core.sendWhenDurable(voteRequest(core, voter, request));
 }
 
+function countPreVote(core: Core, voter: NodeId, granted: boolean): void {
+  if (core.preVotes !== undefined && isWon(core, core.preVotes, voter, granted)) startElection(core, { force: false });
+}
+
 function countVote(core: Core, voter: NodeId, granted: boolean): void {
-  if (!core.votes.has(voter)) core.votes.set(voter, granted);
-  const result = voteResult(core.memberships.current, core.votes);
-  if (result === 'pending') return;
-  if (result === 'lost') {
-    loseElection(core);
-    return;
-  }
-  if (core.role === 'pre-candidate') {
-    startElection(core, { force: false });
-    return;
-  }
-  assert(core.role === 'candidate', () => `a ${core.role} won an election`);
-  becomeLeader(core);
+  if (isWon(core, core.votes, voter, granted)) becomeLeader(core);
+}
+
+/** Adds the first answer of each voter, and ends a campaign that is lost. */
+function isWon(core: Core, answers: Map<NodeId, boolean>, voter: NodeId, granted: boolean): boolean {
+  if (!answers.has(voter)) answers.set(voter, granted);
+  const result = voteResult(core.memberships.current, answers);
+  if (result === 'lost') loseElection(core);
+  return result === 'won';
 }
 
 function loseElection(core: Core): void {

@@ -63,8 +63,6 @@ export interface Leadership {
   /** The last index at the latest tick, and the number of entries since the tick before. */
   lastAtTick: LogIndex;
   entriesInTick: number;
-  /** The oldest unfinished write at the last quorum check. If it is still unfinished at the next one, the disk hangs (R10). */
-  writeAtCheck: number | undefined;
 }
 
 /** A write that the driver has taken and not yet reported as completed. */
@@ -74,6 +72,10 @@ interface PendingWrite {
   last: LogIndex;
   readonly term: Term;
   readonly vote: NodeId | undefined;
+  /** `Core.ticks` when the driver took the write. */
+  readonly takenAt: number;
+  /** On a leader: the ticks that the other voters have needed to commit its entries. */
+  commitTicks: number | undefined;
 }
 
 /** The state of one replica, and the rules of every role. `Raft` is its interface; the files of the roles change it. */
@@ -90,12 +92,18 @@ export class Core {
   leader: NodeId | undefined;
   leadership: Leadership | undefined;
 
+  /** Ticks since the start. */
+  ticks = 0;
   electionElapsed = 0;
   electionTimeout: number;
   /** Ticks until the campaign that follows a hint that the leader is gone; undefined without such a hint. */
   campaignIn: number | undefined;
-  /** Answers to the current campaign. */
-  votes = new Map<NodeId, boolean>();
+  /** Answers to a candidate's requests for votes in its term. */
+  readonly votes = new Map<NodeId, boolean>();
+  /** Answers to the requests for pre-votes for the next term; undefined if there are no such requests. */
+  preVotes: Map<NodeId, boolean> | undefined;
+  /** The latest election that this replica knows of, and the tick at which it learned of it; undefined when it hears a leader. */
+  election: { readonly term: Term; readonly knownAt: number } | undefined;
   /**
    * A candidate with a shorter log has asked for this replica's vote, and no leader was heard since. This replica may be a learner only
    * in its own log, while the candidate's has the change that makes it a voter. Then the candidate may need this vote, and the group
@@ -125,6 +133,8 @@ export class Core {
   hardStateChanged = false;
   commitWritten: LogIndex;
   pendingWrites: PendingWrite[] = [];
+  /** The latest write that has completed, and the ticks that it took. */
+  lastWrite: Pick<PendingWrite, 'term' | 'vote'> & { readonly ticks: number };
   messages: RaftMessage[] = [];
   afterSync: RaftMessage[] = [];
   reads: ReadState[] = [];
@@ -145,6 +155,7 @@ export class Core {
     assert(this.#term >= this.log.lastTerm, () => `term ${this.#term} below the log's term ${this.log.lastTerm}`);
     this.firstTerm = firstTermOf(epochOf(hardState.term));
     this.commitWritten = hardState.commit;
+    this.lastWrite = { term: hardState.term, vote: hardState.vote, ticks: 0 };
     this.damagedTerm = recovered.damaged ? hardState.term : undefined;
     this.mustRaiseTerm = recovered.damaged;
     this.electionTimeout = this.#drawElectionTimeout();
@@ -188,6 +199,23 @@ export class Core {
     return this.leader !== undefined && this.electionElapsed < this.options.electionTimeoutTicks;
   }
 
+  /** The ticks that a write takes at present; 0 if that is at most the time between two heartbeats. */
+  get slowWriteTicks(): number {
+    const ticks = Math.max(this.lastWrite.ticks, this.ticks - (this.pendingWrites[0]?.takenAt ?? this.ticks));
+    return ticks > this.options.heartbeatTicks ? ticks : 0;
+  }
+
+  /** Whether this replica's vote in its term waits for a slow disk. */
+  get isVoteLate(): boolean {
+    const { term, vote } = this.lastWrite;
+    return this.#vote !== undefined && (term !== this.#term || vote !== this.#vote) && this.slowWriteTicks > 0;
+  }
+
+  /** Notes that some replica campaigns for this term. Each term counts once, so a campaigner that never wins delays no other one for long. */
+  noteElection(term: Term): void {
+    if (term > (this.election?.term ?? 0)) this.election = { term, knownAt: this.ticks };
+  }
+
   /** Sends a message at once. It must promise nothing about this replica's disk. */
   send(message: RaftMessage): void {
     this.messages.push(message);
@@ -205,14 +233,17 @@ export class Core {
       this.#term = term;
       this.#vote = undefined;
       this.hardStateChanged = true;
+      this.noteElection(term);
     }
     this.#enter('follower', leader);
   }
 
-  /** Asks for votes without a new term (thesis 9.6, PreVote). */
+  /** Asks for votes without a new term (thesis 9.6, PreVote). A candidate stays one, because the votes of slow disks may still come. */
   becomePreCandidate(): void {
     assert(this.#role !== 'leader', 'a leader does not campaign');
-    this.#enter('pre-candidate', undefined);
+    if (this.#role === 'candidate') this.#restartTimers();
+    else this.#enter('pre-candidate', undefined);
+    this.preVotes = new Map();
   }
 
   /**
@@ -230,6 +261,7 @@ export class Core {
     this.skippedTerms = 0;
     this.#vote = this.id;
     this.hardStateChanged = true;
+    this.noteElection(this.#term);
     this.#enter('candidate', undefined);
   }
 
@@ -250,6 +282,7 @@ export class Core {
     assert(this.#vote === this.id, 'a leader voted for itself');
     this.#enter('leader', this.id);
     this.hintedAttempts = 0;
+    this.election = undefined;
     this.leadership = leadership;
   }
 
@@ -310,6 +343,11 @@ export class Core {
     this.leader = leader;
     this.leadership = undefined;
     this.votes.clear();
+    this.preVotes = undefined;
+    this.#restartTimers();
+  }
+
+  #restartTimers(): void {
     this.campaignIn = undefined;
     this.electionElapsed = 0;
     this.electionTimeout = this.#drawElectionTimeout();

@@ -66,6 +66,7 @@ export function stepFromLeader(core: Core, message: FromLeader): void {
   core.electionElapsed = 0;
   core.campaignIn = undefined;
   core.hintedAttempts = 0;
+  core.election = undefined;
   core.isLogNeeded = false;
   stepFollower(core, message);
 }

@@ -30,11 +30,13 @@ import { replicate, sendHeartbeats } from './replication.ts';
  *   (Raft figure 8). A new leader therefore appends an empty entry, whose commit includes all earlier ones.
  * - A leader never overwrites its own log.
  * - A leader that hears no majority steps down, so that clients turn to another one. A leader whose disk hangs transfers
- *   its leadership, and steps down if that fails.
+ *   its leadership, and steps down if that fails. It stays if the others are no faster, because no successor would do better.
  * - A read without an entry is answered only when a majority has confirmed the leadership after the read arrived.
  */
 
 const NOTHING = new Uint8Array(0);
+/** A write hangs if it takes this many times as long as its commit. Equal disks differ by two, because a write may wait for the one before. */
+const HANG_FACTOR = 4;
 
 /** Leads after an election. The first entry of the term is empty; its commit also commits the entries of earlier terms (Raft 5.4.2, 8). */
 export function becomeLeader(core: Core): void {
@@ -50,7 +52,6 @@ export function becomeLeader(core: Core): void {
     sparesDue: true,
     lastAtTick: core.log.last,
     entriesInTick: 0,
-    writeAtCheck: undefined,
   };
   core.becomeLeader(leadership);
   followMembership(core, { countAsHeard: false });
@@ -212,6 +213,8 @@ export function tickLeader(core: Core): void {
   leadership.sparesDue = true;
   leadership.entriesInTick = core.log.last - leadership.lastAtTick;
   leadership.lastAtTick = core.log.last;
+  for (const write of core.pendingWrites)
+    if (write.last <= core.log.commit) write.commitTicks ??= core.ticks - write.takenAt;
   const wasTransferring = leadership.transfer !== undefined;
   if (leadership.transfer !== undefined) {
     leadership.transfer.elapsed += 1;
@@ -239,14 +242,17 @@ function mayStayLeader(core: Core, leadership: Leadership, wasTransferring: bool
     reached('raft.leader-without-quorum');
     return false;
   }
-  const oldest = core.pendingWrites[0]?.number;
-  const hangs = oldest !== undefined && oldest === leadership.writeAtCheck;
-  leadership.writeAtCheck = oldest;
-  if (!hangs || membersOf({ ...membership, learners: [] }).every(voter => voter === core.id)) return true;
+  if (!diskHangs(core)) return true;
   // A transfer that begins here lasts until the next check.
   if (wasTransferring) return false;
   const longestFirst = [...leadership.peers].sort(([, a], [, b]) => b.match - a.match);
   return longestFirst.some(([peer]) => transferLeadership(core, peer));
+}
+
+/** Whether a write has waited for an election timeout, and far longer than the other voters have needed to commit it without this disk. */
+function diskHangs({ pendingWrites: [oldest], ticks, options }: Core): boolean {
+  if (oldest?.commitTicks === undefined) return false;
+  return ticks - oldest.takenAt > Math.max(options.electionTimeoutTicks, HANG_FACTOR * oldest.commitTicks);
 }
 
 /** Begins a leadership transfer (thesis 3.10). Proposals are refused until the target has all entries and campaigns. */

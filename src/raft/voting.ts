@@ -34,11 +34,18 @@ export function stepVoteRequest(core: Core, request: VoteRequest): void {
   core.sendWhenDurable(response(core, request, true));
 }
 
-/** A pre-vote promises nothing, so it does not wait for the disk (thesis 9.6). */
+/**
+ * A pre-vote promises nothing, so it does not wait for the disk (thesis 9.6). None is granted while this replica's vote is late: the next
+ * term would make that vote worthless, and the next vote would be as late.
+ */
 function answerPreVote(core: Core, request: VoteRequest): void {
   const granted = request.term > core.term && !core.damaged && core.log.isUpToDate(request.last);
-  if (granted) core.send(response(core, request, true));
-  else refuse(core, request);
+  if (!granted) refuse(core, request);
+  else if (core.isVoteLate) reached('raft.pre-vote-during-late-vote');
+  else {
+    core.noteElection(request.term);
+    core.send(response(core, request, true));
+  }
 }
 
 /** One vote in a term, first come, first served (Raft 5.2). */

@@ -2,7 +2,11 @@ import { durationText, type FoundProblem } from '../../broker/operators/problem.
 import type { SlowCause, SlowNode } from '../../broker/operators/slow-node.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 
-type NamedSlowNode = SlowNode & { readonly name: string };
+interface NamedSlowNode extends Omit<SlowNode, 'othersMs'> {
+  readonly name: string;
+  /** Set for a slow disk that is no reason to move leaders. */
+  readonly mayLead?: true;
+}
 
 const CAUSES: Readonly<Record<SlowCause, { readonly part: string; readonly late: string; readonly next: string }>> = {
   disk: { part: 'disk', late: 'syncs', next: 'check the volume of the node, and its limits of IOPS and throughput' },
@@ -14,16 +18,23 @@ const CAUSES: Readonly<Record<SlowCause, { readonly part: string; readonly late:
   network: { part: 'network', late: 'answers', next: 'check the links of the node for lost packets and delays' },
 };
 
-export function slowNodeOf({ self, slow: { own }, replicas }: ClusterNode): NamedSlowNode[] {
+export function slowNodeOf({ self, slow, replicas }: ClusterNode): NamedSlowNode[] {
   const name = replicas.metadata.machine.members.get(self)?.name;
-  return own === undefined || name === undefined ? [] : [{ ...own, name }];
+  if (name === undefined) return [];
+  const { own } = slow;
+  const verdicts = own === undefined ? [] : [{ ...own, name }];
+  const lateMs = slow.slowSyncMsOf(self);
+  const isSlowNow = own !== undefined && own.returnsInMs === undefined;
+  if (lateMs === undefined || (isSlowNow && own.cause === 'disk')) return verdicts;
+  return [...(isSlowNow ? verdicts : []), { name, cause: 'disk', lateMs, returnsInMs: undefined, mayLead: true }];
 }
 
-export function slowNodeProblem({ name, cause, lateMs, returnsInMs }: NamedSlowNode): FoundProblem {
+export function slowNodeProblem({ name, cause, lateMs, returnsInMs, mayLead }: NamedSlowNode): FoundProblem {
   const { part, late, next } = CAUSES[cause];
   const common = { about: { kind: 'node', name }, kind: 'slow-node' } as const;
   if (returnsInMs === undefined) {
-    const text = `node ${name} is slow because of its ${part}, so other nodes lead its shards: its ${late} often take ${Math.round(lateMs)} ms`;
+    const effect = mayLead ? '' : ', so other nodes lead its shards';
+    const text = `node ${name} is slow because of its ${part}${effect}: its ${late} often take ${Math.round(lateMs)} ms`;
     return { level: 'warning', text, next, ...common };
   }
   const time = durationText(Math.ceil(returnsInMs / 1_000) * 1_000);

@@ -18,7 +18,10 @@ export interface LeaderBalanceDependencies {
   readonly hasIncarnation: () => boolean;
   /** Whether a node is leaving; then it gets no leaderships. */
   readonly isLeaving: (node: NodeId) => boolean;
+  /** Whether a node is slow; then it gets no leaderships either. */
   readonly isSlow: (node: NodeId) => boolean;
+  /** Whether this node is far slower than all others, or on probation. */
+  readonly mustNotLead: () => boolean;
 }
 
 /**
@@ -43,8 +46,8 @@ export class LeaderBalance {
   /** Transfers one shard at a time. The preferred node must have been linked for a while, and be up to date. */
   tick(nowMs: number): void {
     const { self, afterMs } = this.#options;
-    const { replicas, peers, hasIncarnation, isLeaving, isSlow } = this.#deps;
-    if (isSlow(self)) this.#shedAll(nowMs);
+    const { replicas, peers, hasIncarnation, isLeaving, isSlow, mustNotLead } = this.#deps;
+    if (mustNotLead()) this.#shedAll(nowMs);
     if (nowMs - this.#lastMs < afterMs / 10) return;
     this.#lastMs = nowMs;
     if (!hasIncarnation()) {
@@ -71,14 +74,14 @@ export class LeaderBalance {
   }
 
   #shedAll(nowMs: number): void {
-    const { replicas, isLeaving } = this.#deps;
+    const { replicas, isLeaving, isSlow } = this.#deps;
     const { members, shards } = replicas.metadata.machine;
     for (const { driver } of [replicas.metadata, ...replicas.shards()]) {
       const { atMs = Number.NEGATIVE_INFINITY, turn = 0 } = this.#shed.get(driver.group) ?? {};
       if (driver.raft.role !== 'leader' || nowMs - atMs < AGAIN_MS) continue;
       const staying = shards.get(driver.group)?.replicas;
       const mayLead = (node: NodeId): boolean =>
-        !isLeaving(node) && members.currentIncarnation(node) !== undefined && staying?.includes(node) !== false;
+        !isLeaving(node) && !isSlow(node) && members.currentIncarnation(node) !== undefined && staying?.includes(node) !== false;
       if (handOver(driver, mayLead, turn)) this.#shed.set(driver.group, { atMs: nowMs, turn: turn + 1 });
     }
   }

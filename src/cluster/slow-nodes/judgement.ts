@@ -2,8 +2,17 @@ import type { SlowCause, SlowNode, Slowness } from '../../broker/operators/slow-
 import type { NodeId } from '../../lib/ids.ts';
 
 /**
+ * An example: three nodes sync in 2 ms, and then the disk of A begins to take 100 ms.
+ *
+ * - After 3 s, A has three late seconds among its last ten, and reports 100 ms. That is more than 40 ms, and more than four
+ *   times the 2 ms of the slowest other node. So A is the suspect: it calls itself slow, and transfers its leaderships.
+ * - The disk recovers after 60 s. At 68 s, only two late seconds are left, and A is on probation. It leads again at 88 s.
+ *   After a relapse within an hour, its probation takes 40 s.
+ * - If the disk of B takes 50 ms meanwhile, no node is the suspect, because leaders would gain too little from a move.
+ *
  * A slow follower delays no commit, but a slow leader delays all clients of its shard. So a slow node leads nothing (R42).
- * This file decides which node that is. It is pure: `slow-watch.ts` measures, and exchanges the reports.
+ * This file decides which node that is. It is pure: `slow-watch.ts` measures, exchanges the reports, and finds the slow
+ * disks that an operator must know of, which needs no comparison.
  *
  * All nodes have the same reports, and find the same suspect in them. Each node then decides only about itself:
  *
@@ -13,10 +22,10 @@ import type { NodeId } from '../../lib/ids.ts';
  *
  * This must hold:
  *
- * - At most one node is slow or on probation, because the other nodes must lead. A new suspect ends a probation.
+ * - At most one node is slow or on probation, because the other nodes must lead.
  * - A node is compared with the slowest other one, so none is slow if all are busy or far apart.
- * - Leaders do not circle. Time that a node spends working is no lateness. If a lateness ends with the handover
- *   and then shows at another node, the leaders' load is its cause: they return, and stay.
+ * - Leaders do not circle fast, and no probation hides a sick node for long: a new suspect ends a probation, but only after
+ *   its first 20 s. Time that a node spends working is no lateness.
  */
 
 /** A node is judged by its third worst of the last ten seconds, so one or two hiccups mean nothing. */
@@ -33,10 +42,8 @@ const DISTANCE_MS_MAX = 100;
 const BUSY_TURNS = 2;
 const PROBATION_MS_FIRST = 20_000;
 const PROBATION_MS_MAX = 20 * 60_000;
-/** After this time, relapses are forgotten, and so is the finding that load was the cause. */
+/** After this time, relapses are forgotten. */
 const MEMORY_MS = 60 * 60_000;
-/** Lateness that ends with the handover has left the reports after this time. */
-const CURED_MS = (SECONDS_KEPT + 3) * 1_000;
 
 /** The measurements of one node, each as `lastingMs` of its seconds. */
 export interface Report {
@@ -56,6 +63,9 @@ export type Reports = ReadonlyMap<NodeId, Report>;
 
 export const lastingMs = (secondsMs: readonly number[]): number =>
   secondsMs.toSorted((a, b) => b - a)[SECONDS_FORGIVEN] ?? 0;
+
+/** The lateness of a node's syncs; 0 if they take long because its whole process stands still. */
+export const diskLateMs = ({ syncMs, stallMs }: Report): number => (syncMs > 2 * stallMs ? syncMs : 0);
 
 /** Returns the median work of the three seconds with the latest timers. The work of other seconds explains no lateness. */
 export function workWhileStalledMs(seconds: readonly Pick<Report, 'stallMs' | 'workMs'>[]): number {
@@ -98,12 +108,11 @@ function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slow
   return { cause: isStalled ? 'cpu' : 'network', lateMs, othersMs };
 }
 
-function lateSyncs({ syncMs: lateMs, stallMs, verdict }: Report, others: readonly Report[]): Slowness | undefined {
+function lateSyncs(own: Report, others: readonly Report[]): Slowness {
   // Shared storage stalls all nodes at once. Their seconds begin at different times, so one of them counts a third late second first.
-  const sharedMs = verdict === undefined ? Math.min(...others.map(({ worstSyncMs }) => worstSyncMs)) : 0;
+  const sharedMs = own.verdict === undefined ? Math.min(...others.map(({ worstSyncMs }) => worstSyncMs)) : 0;
   const othersMs = Math.max(sharedMs, ...others.map(({ syncMs }) => syncMs));
-  // A sync also takes long if the whole process stands still.
-  return lateMs > 2 * stallMs ? { cause: 'disk', lateMs, othersMs } : undefined;
+  return { cause: 'disk', lateMs: diskLateMs(own), othersMs };
 }
 
 /** The judgement of one node about itself. */
@@ -111,11 +120,8 @@ export class Judgement {
   readonly #self: NodeId;
   #verdict: SlowNode | undefined;
   #probationMs = PROBATION_MS_FIRST;
-  /** The first and the last time at which this node was slow, for its latest verdict. */
-  #slowFromMs = 0;
+  /** The last time at which this node was slow. */
   #slowUntilMs = Number.NEGATIVE_INFINITY;
-  /** A lateness of this node that has turned out to come from load. */
-  #excused: (Slowness & { readonly untilMs: number }) | undefined;
 
   constructor(self: NodeId) {
     this.#self = self;
@@ -134,25 +140,14 @@ export class Judgement {
       if (node !== self && verdict !== undefined && (was === undefined || node < self)) return undefined;
     const suspect = suspectIn(reports);
     if (suspect?.node === self) return this.#suspected(nowMs, suspect);
-    if (was === undefined) return undefined;
-    if (suspect === undefined) {
-      const returnsInMs = this.#slowUntilMs + this.#probationMs - nowMs;
-      return returnsInMs > 0 ? { ...was, returnsInMs } : undefined;
-    }
-    // This node is among the others with which the suspect was compared.
-    const isCured = suspect.othersMs < was.lateMs / 2 && this.#slowUntilMs - this.#slowFromMs <= CURED_MS;
-    if (isCured && suspect.cause === was.cause) this.#excused = { ...was, untilMs: nowMs + MEMORY_MS };
-    return undefined;
+    const returnsInMs = this.#slowUntilMs + (suspect === undefined ? this.#probationMs : PROBATION_MS_FIRST) - nowMs;
+    return was !== undefined && returnsInMs > 0 ? { ...was, returnsInMs } : undefined;
   }
 
-  #suspected(nowMs: number, { cause, lateMs, othersMs }: Slowness): SlowNode | undefined {
+  #suspected(nowMs: number, { cause, lateMs, othersMs }: Slowness): SlowNode {
     if (this.#verdict === undefined) {
-      const excused = this.#excused;
-      if (excused?.cause === cause && nowMs < excused.untilMs && lateMs < TIMES_LATER * excused.lateMs)
-        return undefined;
       const isRelapse = nowMs - this.#slowUntilMs < MEMORY_MS;
       this.#probationMs = isRelapse ? Math.min(2 * this.#probationMs, PROBATION_MS_MAX) : PROBATION_MS_FIRST;
-      this.#slowFromMs = nowMs;
     }
     this.#slowUntilMs = nowMs;
     return { cause, lateMs, othersMs, returnsInMs: undefined };

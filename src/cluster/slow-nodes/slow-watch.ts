@@ -7,10 +7,12 @@ import { Waits } from '../../lib/waits.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import type { Peers } from '../peers/peers.ts';
-import { Judgement, lastingMs, type Report, SECONDS_KEPT, workWhileStalledMs } from './judgement.ts';
+import { diskLateMs, Judgement, lastingMs, type Report, SECONDS_KEPT, workWhileStalledMs } from './judgement.ts';
 
 /** A little less than a second, because the gossip that ends one comes every 500 ms or so. */
 const SECOND_MS = 800;
+/** A disk whose syncs often take longer is slow, whatever the others do. The alert `WarrenDiskSlow` has the same limit. */
+const SLOW_SYNC_MS = 200;
 
 const ms = number('f64');
 const reportFrame: Layout<Report> = record({
@@ -63,9 +65,24 @@ export class SlowWatch {
     return this.#own;
   }
 
-  /** Returns undefined if the node may lead, or is not linked. */
+  /**
+   * Whether this node must transfer its leaderships. A slow disk waits while another one may be turning slow, too: the election would then
+   * take several slow syncs, and no successor would do better.
+   */
+  get mustNotLead(): boolean {
+    if (this.#own?.cause !== 'disk') return this.#own !== undefined;
+    return [...this.#reports].every(([node, report]) => node === this.#deps.self || report.worstSyncMs <= SLOW_SYNC_MS);
+  }
+
+  /** Returns the time of the node's late syncs, if its disk is slow by its own numbers. */
+  slowSyncMsOf(node: NodeId): number | undefined {
+    const report = this.#reports.get(node);
+    return report !== undefined && diskLateMs(report) > SLOW_SYNC_MS ? report.syncMs : undefined;
+  }
+
+  /** Returns why the node should get no leaderships; undefined if it is well, or is not linked. */
   causeOf(node: NodeId): SlowCause | undefined {
-    return this.#reports.get(node)?.verdict;
+    return this.#reports.get(node)?.verdict ?? (this.slowSyncMsOf(node) === undefined ? undefined : 'disk');
   }
 
   get isAnySlow(): boolean {

@@ -66,6 +66,8 @@ export class ShellNode {
   #diskFreeMs = 0;
   /** Longest time that a write takes. */
   diskMsMax: number;
+  /** Each write takes this much longer. */
+  diskMsMin = 0;
 
   constructor(options: ShellNodeOptions, deps: ShellNodeDependencies) {
     this.#options = options;
@@ -293,7 +295,7 @@ export class ShellNode {
   /** Writes take a while, one after the other. */
   #onDisk(callback: () => void): void {
     const { world, random } = this.#deps;
-    this.#diskFreeMs = Math.max(this.#diskFreeMs, world.nowMs + random.next() * this.diskMsMax);
+    this.#diskFreeMs = Math.max(this.#diskFreeMs, world.nowMs + this.diskMsMin + random.next() * this.diskMsMax);
     world.schedule(this.#diskFreeMs - world.nowMs, callback, this.life);
   }
 

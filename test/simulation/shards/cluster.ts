@@ -53,6 +53,8 @@ export class Cluster {
   readonly #raisedAtMs: number;
   #replicas: readonly SimReplica[] | undefined;
   #isCalm = false;
+  /** Slow disks outlast the other faults. */
+  areSlowDisksOver = false;
   readonly #afterStep = (): void => {
     for (const checker of this.checkers) checker.onStep();
   };

@@ -26,6 +26,7 @@ export const QUIET_SWARM: Complete<Swarm> = {
   disk: {
     syncMs: { min: 0.2, max: 1 },
     slowSync: undefined,
+    slowDisks: undefined,
     readMs: { min: 0.1, max: 1 },
     damage: undefined,
     restarts: undefined,

@@ -3,7 +3,7 @@ import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';
 import { namedSwarm } from './named-swarms.ts';
 import { MUTABLE_KINDS, planArb } from './plan.ts';
 import type { Report, Run } from './simulate.ts';
-import { type ExpirySwarm, type OutageSwarm, swarmArb } from './swarm.ts';
+import { type DiskSwarm, type ExpirySwarm, type OutageSwarm, swarmArb } from './swarm.ts';
 
 /** Draws whole runs. */
 const runArb: fc.Arbitrary<Run> = fc.record({
@@ -49,7 +49,7 @@ function withLatest(number: number, run: Run): Run {
     ...run,
     swarm: {
       ...run.swarm,
-      disk: { ...run.swarm.disk, restarts: number % 4, lostGroups: number % 4 > 0 },
+      disk: { ...run.swarm.disk, restarts: number % 4, lostGroups: number % 4 > 0, ...slowDisksOf(number) },
       workload: { ...workload, ...latest },
       limits: {
         ...limits,
@@ -58,6 +58,20 @@ function withLatest(number: number, run: Run): Run {
       },
     },
   };
+}
+
+/** In one run of ten, any number of disks are slow. They are drawn apart from the rest of the run. */
+function slowDisksOf(number: number): Pick<DiskSwarm, 'slowDisks'> {
+  if (number % 10 !== 9) return {};
+  const syncMs = fc.constantFrom(300, 700, 1_000, 3_000);
+  const slowDisks = fc.record({
+    fromMs: fc.integer({ min: 0, max: 10_000 }),
+    syncMs: fc.oneof(
+      fc.tuple(syncMs),
+      fc.array(fc.oneof(syncMs, syncMs, fc.constant(0)), { minLength: 7, maxLength: 7 }),
+    ),
+  });
+  return { slowDisks: fc.sample(slowDisks, { seed: number, numRuns: 1 })[0]! };
 }
 
 const outagesOf = (number: number): OutageSwarm => ({

@@ -315,10 +315,19 @@ export class SimDisk {
     const isSync = operation === 'value-sync' || (typeof operation === 'object' && operation.do.startsWith('sync'));
     if (!isSync) return OPERATION_MS;
     if (typeof operation === 'object' && operation.do === 'sync') this.#node.reachedMoment('write');
+    const slowMs = this.#slowSyncMs;
+    if (slowMs > 0) return slowMs * (1 - this.#random.next() / 10);
     if (this.#isCalm) return Math.min(this.#draw(syncMs), CALM_SYNC_MS_MAX);
     const isSlow = slowSync !== undefined && this.#random.next() < slowSync;
     if (isSlow) this.#node.cluster.statistics.slowSyncs++;
     return this.#draw(syncMs) * (isSlow ? SLOW_SYNC_FACTOR : 1);
+  }
+
+  get #slowSyncMs(): number {
+    const { swarm, world, areSlowDisksOver } = this.#node.cluster;
+    const { slowDisks } = swarm.disk;
+    if (slowDisks === undefined || areSlowDisksOver || (world.nowMs < slowDisks.fromMs && !this.#isCalm)) return 0;
+    return slowDisks.syncMs[this.#node.id % slowDisks.syncMs.length]!;
   }
 
   #draw({ min, max }: { readonly min: number; readonly max: number }): number {

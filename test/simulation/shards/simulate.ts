@@ -1,3 +1,5 @@
+import type { GroupId } from '../../../src/lib/ids.ts';
+import type { EntryId } from '../../../src/raft/messages.ts';
 import { ShardTimeChecker } from './checkers/shard-time.ts';
 import { Cluster } from './cluster.ts';
 import { kindOf, type Plan } from './plan.ts';
@@ -31,6 +33,9 @@ const LIVENESS_BUDGET_MS = 120_000;
 /** The time for a message that becomes due only after that budget, because most clocks were set back. */
 const AFTER_DUE_MS = 20_000;
 const LIVENESS_STEP_MS = 200;
+/** A leader must last this long on slow disks. */
+const REIGN_MS = 15_000;
+const SLOW_BUDGET_MS = 180_000;
 
 /**
  * One run: the plan is carried out under its faults while the checkers watch (safety), then a majority is healed and must finish
@@ -84,6 +89,7 @@ async function leadersOf(cluster: Cluster): Promise<void> {
 
 async function finish(cluster: Cluster): Promise<void> {
   cluster.calmDown();
+  if (cluster.swarm.disk.slowDisks !== undefined) await progressWithSlowDisks(cluster);
   const { world } = cluster;
   const times = cluster.checkers.find(checker => checker instanceof ShardTimeChecker)!;
   let deadlineMs = world.nowMs + LIVENESS_BUDGET_MS;
@@ -93,6 +99,25 @@ async function finish(cluster: Cluster): Promise<void> {
     await cluster.advance(LIVENESS_STEP_MS);
   }
   for (const checker of cluster.checkers) checker.atEnd();
+}
+
+/** While the disks are still slow, each group must find a leader that lasts, and that commits all entries which it had when it was found. */
+async function progressWithSlowDisks(cluster: Cluster): Promise<void> {
+  const { world } = cluster;
+  const deadlineMs = world.nowMs + SLOW_BUDGET_MS;
+  const reigns = new Map<GroupId, { readonly last: EntryId; readonly sinceMs: number }>();
+  const hasProgress = (group: GroupId): boolean => {
+    const raft = cluster.leaderOf(group)?.raft;
+    if (raft === undefined) return false;
+    if (reigns.get(group)?.last.term !== raft.term) reigns.set(group, { last: raft.lastId, sinceMs: world.nowMs });
+    const { last, sinceMs } = reigns.get(group)!;
+    return raft.commit >= last.index && world.nowMs - sinceMs >= REIGN_MS;
+  };
+  for (let waiting = cluster.groups; waiting.length > 0; waiting = waiting.filter(group => !hasProgress(group))) {
+    if (world.nowMs > deadlineMs) throw new Violation('liveness', `slow disks have stopped group ${waiting[0]}`);
+    await cluster.advance(LIVENESS_STEP_MS);
+  }
+  cluster.areSlowDisksOver = true;
 }
 
 /** Assertions in the code are witnesses like the checkers; any other error is a fault of the code under test, too. */

@@ -44,6 +44,8 @@ export interface DiskSwarm {
   /** Syncs that take 100 times as long. */
   readonly slowSync?: number | undefined;
   readonly readMs: Range;
+  /** From `fromMs` on, each sync of a node takes up to its time in `syncMs`, by its id; 0: the disk is healthy. The groups must still commit. */
+  readonly slowDisks?: { readonly fromMs: number; readonly syncMs: readonly number[] } | undefined;
   /** One node's disk takes away what was synced, as often as the plan says so. */
   readonly damage?: boolean | undefined;
   /** The number of restarts soon after each damage, as by a supervisor. */

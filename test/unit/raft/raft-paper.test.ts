@@ -274,7 +274,7 @@ describe('5.2 Leader election', () => {
     raft.step(vote(2, 2));
     raft.step(vote(4, 2, false));
     for (let tick = 0; tick < 2 * T; tick++) raft.tick();
-    expect(raft.role).toBe('pre-candidate');
+    expect([raft.role, raft.term]).toEqual(['candidate', 2]);
     raft.step({ ...header(2, 3), type: 'pre-vote-response', granted: true });
     raft.step({ ...header(3, 3), type: 'pre-vote-response', granted: true });
     expect([raft.role, raft.term]).toEqual(['candidate', 3]);

@@ -316,20 +316,41 @@ describe('a leader', () => {
     expect(raft.takeReady()!.role).toEqual({ role: 'follower', term: 2, leader: undefined });
   });
 
-  it('begins a transfer when its own disk hangs, and steps down if that fails (R10)', () => {
+  /** Returns a leader with an unfinished write, and a function that lets election timeouts pass. */
+  function writingLeader() {
     const raft = newLeader();
     raft.propose(new Uint8Array(1));
     raft.takeReady();
-    const heard = (): void => {
-      raft.step({ type: 'heartbeat-response', from: TWO, to: ONE, term: 2, readRound: 0, lastIndex: 2 });
-      raft.tick();
+    const pass = (timeouts: number): void => {
+      for (let tick = 0; tick < timeouts * DEFAULT_OPTIONS.electionTimeoutTicks; tick++) {
+        raft.step({ type: 'heartbeat-response', from: TWO, to: ONE, term: 2, readRound: 0, lastIndex: 2 });
+        raft.tick();
+      }
     };
-    for (let tick = 0; tick < DEFAULT_OPTIONS.electionTimeoutTicks; tick++) heard();
-    expect(raft.role).toBe('leader');
-    for (let tick = 0; tick < DEFAULT_OPTIONS.electionTimeoutTicks; tick++) heard();
+    return { raft, pass };
+  }
+
+  it('begins a transfer when its own disk hangs, and steps down if that fails (R10)', () => {
+    const { raft, pass } = writingLeader();
+    for (const peer of [TWO, THREE]) raft.step(accepted(peer, 2, 2));
+    pass(1);
+    expect([raft.role, raft.acceptsProposals]).toEqual(['leader', true]);
+    pass(1);
     expect([raft.role, raft.acceptsProposals]).toEqual(['leader', false]);
-    for (let tick = 0; tick < DEFAULT_OPTIONS.electionTimeoutTicks; tick++) heard();
+    pass(1);
     expect(raft.role).toBe('follower');
+  });
+
+  it('stays with a slow disk until the others have committed four times as fast (R10)', () => {
+    const { raft, pass } = writingLeader();
+    raft.step(accepted(TWO, 2, 2));
+    pass(5);
+    expect(raft.acceptsProposals).toBe(true);
+    raft.step(accepted(THREE, 2, 2));
+    pass(15);
+    expect(raft.acceptsProposals).toBe(true);
+    pass(1);
+    expect(raft.acceptsProposals).toBe(false);
   });
 
   it('probes a peer that it never heard where its log is, also when the peer was gone and came back', () => {

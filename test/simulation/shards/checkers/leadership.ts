@@ -30,10 +30,12 @@ interface Read {
 /** Election timeouts after which a leader without a majority, or with a disk that hangs, must have stepped down. */
 const TIMEOUTS_MAX = 2;
 const HANGS_MAX = 3;
+/** A leader may wait for its disk this many times as long as the others have needed to commit the write. */
+const TIMES_SLOWER_MAX = 4;
 
 /**
  * A leader commits what a majority of the voters has acknowledged to it, of both voter sets during a change (Raft 5.3, 6). One that
- * a majority does not answer, or whose own disk hangs, makes room within two or three of its election timeouts (CheckQuorum,
+ * a majority does not answer, or whose own disk hangs while the others commit, makes room within two or three of its election timeouts (CheckQuorum,
  * thesis 6.2; R10). A transfer that does not come about is given up after one (thesis 3.10). A read that it confirms sees everything
  * that was committed when the read began, for a majority has answered since (Raft 8).
  */
@@ -42,6 +44,8 @@ export class LeadershipChecker extends Checker {
   readonly #reigns = new Map<SimReplica, Reign>();
   /** Writes that are under way, oldest first, with the tick of their beginning. */
   readonly #writes = new Map<SimReplica, Map<GroupWrite, number>>();
+  /** The ticks after which the entries of such a write were committed. */
+  readonly #commitTicks = new WeakMap<GroupWrite, number>();
   /** The tick of the last write that ended. A disk that still ends earlier writes is slow, and does not hang. */
   readonly #answered = new Map<SimReplica, number>();
   /** By group: the highest index that any replica held for committed. */
@@ -177,11 +181,15 @@ export class LeadershipChecker extends Checker {
 
   #checkDisk(replica: SimReplica, { since }: Reign): void {
     const { raft, node, group, ticks } = replica;
-    const { voters, outgoing } = raft.membership;
-    if ([...voters, ...outgoing].every(voter => voter === node.id)) return;
-    const [oldest] = this.#writes.get(replica)?.values() ?? [];
-    const max = HANGS_MAX * this.cluster.swarm.electionTicks;
-    if (oldest === undefined || ticks - Math.max(oldest, since, this.#answered.get(replica) ?? 0) <= max) return;
+    const writes = [...(this.#writes.get(replica) ?? [])];
+    for (const [write, begun] of writes)
+      if (!this.#commitTicks.has(write) && (write.entries.at(-1)?.index ?? Number.POSITIVE_INFINITY) <= raft.commit)
+        this.#commitTicks.set(write, ticks - begun);
+    const [write, begun = 0] = writes[0] ?? [];
+    const commitTicks = write && this.#commitTicks.get(write);
+    if (commitTicks === undefined) return;
+    const max = HANGS_MAX * this.cluster.swarm.electionTicks + TIMES_SLOWER_MAX * commitTicks;
+    if (ticks - Math.max(begun, since, this.#answered.get(replica) ?? 0) <= max) return;
     this.fail(`node ${node.id} leads group ${group} in term ${raft.term}; its disk has not answered for ${max} ticks`);
   }
 }

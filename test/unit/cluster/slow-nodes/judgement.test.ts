@@ -95,25 +95,29 @@ it('doubles the probation with each relapse, up to 20 minutes, and forgets after
   expect(probations).toEqual([20, 40, 80, 160, 320, 640, 1_200, 20]);
 });
 
-it('ends a probation when another node becomes slow', () => {
+it('ends a probation of any length after 20 seconds when another node becomes slow', () => {
   const pass = threeNodes();
+  for (const wellSeconds of [30, 50, 100]) {
+    pass(1, DISK);
+    pass(wellSeconds);
+  }
   pass(60, DISK);
-  expect(pass(5, {}, DISK)).toEqual([0, 4, 0]);
+  expect(pass(30, {}, DISK)).toEqual([19, 10, 0]);
 });
 
-it.each([0, 18])('keeps leaders whose load has made the next node late after %i seconds', seconds => {
+it.each([0, 18, 30])('finds a sick node %i seconds after hiccups of that node and another one', seconds => {
   const pass = threeNodes();
-  pass(10, PAUSED);
+  pass(10, DISK);
   pass(seconds);
-  pass(10, {}, PAUSED);
-  expect(pass(1_000, PAUSED)).toEqual([0, 0, 0]);
-  expect(pass(5, { lateMs: 2_000, stallMs: 2_000 })).toEqual([5, 0, 0]);
+  pass(10, {}, DISK);
+  pass(21, DISK);
+  expect(pass(1_000, DISK)).toEqual([1_000, 0, 0]);
 });
 
 it('does not excuse a node that is still slow because another one was slower', () => {
   const pass = threeNodes();
   pass(8, DISK);
   pass(8, DISK, { syncMs: 600 });
-  expect(pass(5, DISK)).toEqual([4, 0, 0]);
+  expect(pass(5, DISK)).toEqual([5, 0, 0]);
   expect(pass(100, DISK, { syncMs: 30 })).toEqual([100, 0, 0]);
 });
