@@ -76,6 +76,8 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
   #successor: Successor | undefined;
   /** Whether the log has a line about a refusal. Each connection gets at most one of each kind. */
   readonly #hasRefused = { message: false, subscription: false };
+  /** Resolves when the latest change of the session is done. The client's next connection must not read the session before. */
+  #changed: Promise<unknown> = Promise.resolve();
   /** Resolves when all work after the end of the connection is done. */
   #closed: Promise<void> = Promise.resolve();
 
@@ -189,10 +191,10 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
         session.publisher.release(packet.id);
         break;
       case PacketType.subscribe:
-        this.work(session.subscribe(packet), error => error && this.fail(error));
+        this.#change(session.subscribe(packet));
         break;
       case PacketType.unsubscribe:
-        this.work(session.unsubscribe(packet), error => error && this.fail(error));
+        this.#change(session.unsubscribe(packet));
         break;
       case PacketType.pingreq:
         this.#writer.pong();
@@ -208,6 +210,11 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
         // A second CONNECT [MQTT-3.1.0-2], or AUTH without an authentication in steps.
         this.fail(mqttError(Reason.protocolError, `unexpected packet type ${packet.type}`));
     }
+  }
+
+  #change(changing: Promise<MqttError | undefined>): void {
+    this.#changed = changing;
+    this.work(changing, error => error && this.fail(error));
   }
 
   async #connect(connect: Connect): Promise<MqttError | undefined> {
@@ -253,10 +260,11 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
         subscriptionRefused: why => this.#logRefusal('subscription', why),
       },
     );
-    const opened = await session.open(connect.isClean);
+    const opening = this.#openSession(session, connect.isClean);
+    this.#changed = opening;
+    const opened = await opening;
     if (!opened.ok) return this.#refuse(opened.error);
     if (this.hasEnded) return undefined;
-    this.#session = session;
     await session.keepWill();
     if (this.hasEnded) return undefined;
     this.parser.packetBytesMax = limits.messageBytesMax + limits.headBytesMax;
@@ -271,6 +279,15 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
     }
     void session.begin().then(error => error && this.fail(error));
     return undefined;
+  }
+
+  /** If the connection has ended meanwhile, the session is left as it was found. */
+  async #openSession(session: MqttSession, isClean: boolean): ReturnType<MqttSession['open']> {
+    const opened = await session.open(isClean);
+    if (!opened.ok) return opened;
+    if (this.hasEnded) await session.end({ successor: this.#successor, mayPublish: false });
+    else this.#session = session;
+    return opened;
   }
 
   /** Ends the connection of a client that was silent for one and a half times its keep-alive [MQTT-3.1.2-24]. */
@@ -324,7 +341,7 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
     const connection = this.brokerConnection;
     if (connection === undefined) return;
     const ended = this.#session?.end({ successor: this.#successor, mayPublish: connection.mayPublish });
-    this.#closed = Promise.resolve(ended).then(() => connection.close(this.clientEnd));
+    this.#closed = Promise.all([ended, this.#changed]).then(() => connection.close(this.clientEnd));
   }
 }
 

@@ -69,6 +69,8 @@ export class MqttSession {
   /** Removes the copy of the will that other nodes publish if this node fails. */
   #forgetWill: ForgetWill = () => {};
   #expirySeconds: number;
+  /** Whether the client has got its CONNACK. */
+  #hasBegun = false;
 
   constructor(options: ClientSessionOptions, deps: MqttSessionDependencies) {
     this.#options = options;
@@ -111,6 +113,8 @@ export class MqttSession {
     for (const subscription of opened.value ?? []) this.#subscriptions.set(subscription);
     this.publisher.isNamed = this.#subscriptions.hasNoLocal;
     this.publisher.resume(this.#queue.unfinished.received);
+    // The connection has ended meanwhile, so the client was never accepted.
+    if (this.#deps.isOver()) this.#will = undefined;
     return succeeded({ isPresent: opened.value !== undefined });
   }
 
@@ -131,6 +135,7 @@ export class MqttSession {
 
   /** Begins to deliver messages, after CONNACK. */
   async begin(): Promise<MqttError | undefined> {
+    this.#hasBegun = true;
     if (this.#queue.name === undefined) return undefined;
     this.recheckSubscriptions();
     this.#followSystemTopics();
@@ -147,6 +152,7 @@ export class MqttSession {
     const reasons: number[] = [];
     const wanted: { readonly subscription: Subscription; readonly sent: (count: number) => void }[] = [];
     for (const { filter, options } of subscriptions) {
+      if (this.#deps.isOver()) return undefined;
       const shared = sharedFilter(filter);
       if (options.noLocal && shared !== 'not-shared') {
         return mqttError(Reason.protocolError, 'a shared subscription with the option No Local');
@@ -180,6 +186,7 @@ export class MqttSession {
   async unsubscribe({ id, filters }: Unsubscribe): Promise<MqttError | undefined> {
     const reasons: number[] = [];
     for (const filter of filters) {
+      if (this.#deps.isOver()) return undefined;
       const subscription = this.#subscriptions.get(filter);
       if (subscription === undefined) {
         reasons.push(Reason.noSubscriptionExisted);
@@ -204,18 +211,19 @@ export class MqttSession {
 
   /** Messages of filters that the user may no longer read are not sent, until the permission is back. */
   recheckSubscriptions(): void {
-    const refused = new Set<string>();
-    for (const subscription of this.#subscriptions.all()) {
-      const { filter } = subscription;
-      const shared = sharedFilter(filter);
-      const isShared = typeof shared === 'object';
-      if (!this.#deps.mayRead(toBindingKey(isShared ? shared.filter : filter))) {
-        refused.add(filter);
-        if (isShared) void this.#shared.leave(filter);
-      } else if (isShared && this.#subscriptions.refused.has(filter)) void this.#join(subscription, shared);
-    }
-    this.#subscriptions.refused = refused;
+    for (const subscription of this.#subscriptions.all()) this.#recheck(subscription);
     this.#targets.forget();
+  }
+
+  #recheck(subscription: Subscription): void {
+    const { filter } = subscription;
+    const { refused } = this.#subscriptions;
+    const shared = sharedFilter(filter);
+    const isShared = typeof shared === 'object';
+    if (!this.#deps.mayRead(toBindingKey(isShared ? shared.filter : filter))) {
+      refused.add(filter);
+      if (isShared) void this.#shared.leave(filter);
+    } else if (refused.delete(filter) && isShared) void this.#join(subscription, shared);
   }
 
   /** Resolves when the broker has decided all publishes and settlements so far, or after `SETTLED_WAIT_MS`. */
@@ -250,7 +258,8 @@ export class MqttSession {
     this.publisher.close();
     this.#deps.systemTopics.delete(this.deliveries.tell);
     const { vhost, clientId, user } = this.#options;
-    const expirySeconds = this.#expirySeconds;
+    // An attempt to connect that was never answered does not shorten the session.
+    const expirySeconds = Math.max(this.#expirySeconds, this.#hasBegun ? 0 : (this.#queue.expirySeconds ?? 0));
     const isBack = successor !== undefined;
     // The delay of a will ends with its session (3.1.3.2.2 of MQTT 5).
     const willDelaySeconds = successor === 'superseded' ? 0 : Math.min(this.#options.willDelaySeconds, expirySeconds);
@@ -285,7 +294,9 @@ export class MqttSession {
     if (this.publisher.hasUnreleased) {
       await this.settled();
     }
-    const [received, sent] = [this.publisher.unreleased(), this.deliveries.unfinished()];
+    const { received, sent } = this.#hasBegun
+      ? { received: this.publisher.unreleased(), sent: this.deliveries.unfinished() }
+      : this.#queue.unfinished;
     if (received.length === 0 && sent.length === 0) return;
     const left = await this.#queue.leave({ received, sent });
     if (left.ok) this.deliveries.settle(ofGroups);
@@ -321,9 +332,11 @@ export class MqttSession {
       (shared === 'not-shared' ? undefined : await this.#join(subscription, shared));
     if (error === undefined) return undefined;
     if (replaced === undefined) this.#subscriptions.delete(filter);
-    else this.#subscriptions.set(replaced);
+    else {
+      this.#subscriptions.set(replaced);
+      this.#recheck(replaced);
+    }
     this.#changed();
-    this.recheckSubscriptions();
     return fromBrokerError(error);
   }
 
@@ -340,7 +353,7 @@ export class MqttSession {
 
   #followSystemTopics(): void {
     const { systemTopics, isOver } = this.#deps;
-    const isAsked = !isOver() && this.#subscriptions.all().some(({ filter }) => isSystemTopic(filter));
+    const isAsked = !isOver() && this.#subscriptions.hasSystemTopics;
     if (isAsked) systemTopics.add(this.deliveries.tell);
     else systemTopics.delete(this.deliveries.tell);
   }

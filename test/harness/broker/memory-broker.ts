@@ -51,6 +51,8 @@ export class MemoryBroker implements Broker {
   readonly calls: string[] = [];
   /** What `publish` answers instead of routing, when set. */
   publishAnswer: PublishResult | undefined;
+  /** The outcome of results and progress. */
+  noteEnd: 'taken' | 'refused' = 'taken';
   /** The reason why queues cannot be read, if set. */
   refusal: BrokerError | undefined;
   /** Sees every message. */

@@ -6,6 +6,7 @@ import { BrokerService } from '../../../src/broker/service/broker-service.ts';
 import { ClusterNode } from '../../../src/cluster/cluster-node.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { decodeFormation, encodeFormation, type Formation } from '../../../src/cluster/metadata/formation.ts';
+import { NamedClients } from '../../../src/cluster/named-clients.ts';
 import { NodeLinks } from '../../../src/cluster/node-links.ts';
 import { lastEntries, newestMs } from '../../../src/cluster/recovery/last-entries.ts';
 import { finishPromotion } from '../../../src/cluster/standby/promotion.ts';
@@ -238,6 +239,10 @@ export class ShellNode {
       newSpillFile: () => ({ write: () => 0, read: () => new Uint8Array(0), reset: () => {}, close: () => {} }),
       listener: {
         nodeSessionStarted: nodeSession => {
+          const namedClients = new NamedClients(cluster, {
+            displace: async client => this.broker.service?.displace(client),
+            nextTurn: () => new Promise(resolve => world.schedule(0, resolve, this.life)),
+          });
           const service = new BrokerService(
             {
               serverInfo: this.broker.serverInfo,
@@ -254,7 +259,7 @@ export class ShellNode {
               isLoopback: () => true,
               sources: [new StoredUsers(nodeSession.access, new SystemPasswordHasher())],
               loginRefused: () => {},
-              displaceElsewhere: async () => {},
+              displaceElsewhere: client => namedClients.displaceElsewhere(client),
               refusal: () => cluster.standbys.refusal,
               giveBackElsewhere: async () => true,
               wallMs: () => this.clock.wallMs(),

@@ -1,3 +1,4 @@
+import type { QueueId } from '../../../lib/ids.ts';
 import { failed } from '../../../lib/result.ts';
 import { ignoredDifferences } from '../../arguments/queue-argument-checks.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
@@ -217,6 +218,11 @@ export class SessionTopology {
 
   queuesNamed(prefix: string): readonly string[] {
     return this.#deps.gateway.topology.queuesNamed(this.#options.vhost, prefix);
+  }
+
+  queueId(name: string): QueueId | undefined {
+    const found = this.queues.find(name);
+    return found.ok ? found.value.id : undefined;
   }
 
   bindings(queue: string): Result<readonly BindingRequest[]> {

@@ -89,32 +89,41 @@ export class SessionQueue {
   async open(isClean: boolean): Promise<Result<readonly Subscription[] | undefined>> {
     const { session } = this.#deps;
     const name = sessionName(this.#options.clientId);
-    const before = session.bindings(name);
-    if (isClean && before.ok) {
+    const before = session.queueId(name);
+    if (isClean && before !== undefined) {
       const deleted = await session.deleteQueue({ name, ifUnused: false, ifEmpty: false });
       if (!deleted.ok) return deleted;
     }
     const { expirySeconds } = this.#options;
-    if (expirySeconds > 0 || (before.ok && !isClean)) {
+    if (expirySeconds > 0 || (before !== undefined && !isClean)) {
       // An existing session whose client wants it to end with this connection is deleted later: see `departures.ts`.
       const error = await this.#declare(name, expirySeconds || 1);
       if (error !== undefined) return { ok: false, error };
     }
-    if (isClean || !before.ok) return { ok: true, value: undefined };
-    const after = session.bindings(name);
-    // A queue with fewer bindings is a new one, because the old one has expired.
-    if (!after.ok || after.value.length < before.value.length) return { ok: true, value: undefined };
-    this.#identity = identityIn(after.value);
-    const own = after.value.filter(({ exchange }) => exchange === this.#options.exchange);
-    const left = own.find(({ routingKey }) => routingKey === UNFINISHED_KEY);
-    if (left !== undefined) {
-      // The data of the earlier connection is removed, so that the next connection does not read it again.
-      const unbound = await this.#change('unbindQueue', left);
-      if (!unbound.ok) return unbound;
-      const bytes = left.arguments.get(UNFINISHED);
-      if (bytes?.type === 'bytes') this.unfinished = decodeExchanges(bytes.value);
-    }
+    if (isClean || this.#name === undefined) return { ok: true, value: undefined };
+    // The bindings are the subscriptions, whatever was there before: a message without its subscription would be dropped.
+    const bindings = session.bindings(name);
+    // The old queue may have expired, and the declaration has then created another one.
+    if (!bindings.ok || (bindings.value.length === 0 && session.queueId(name) !== before))
+      return { ok: true, value: undefined };
+    this.#identity = identityIn(bindings.value);
+    const own = bindings.value.filter(({ exchange }) => exchange === this.#options.exchange);
+    const left = await this.#takeUnfinished(own);
+    if (!left.ok) return left;
+    this.unfinished = left.value;
     return { ok: true, value: own.filter(binding => !isNote(binding)).map(subscriptionOf) };
+  }
+
+  /** Removes the data of earlier connections, so that the next connection does not read it again, and returns it. */
+  async #takeUnfinished(bindings: readonly BindingRequest[]): Promise<Result<UnfinishedExchanges>> {
+    const notes = bindings.filter(({ routingKey }) => routingKey === UNFINISHED_KEY);
+    for (const note of notes) {
+      const unbound = await this.#change('unbindQueue', note);
+      if (!unbound.ok) return unbound;
+    }
+    // Several notes have no known order, so none is used. Without a note, messages are repeated; an outdated one would drop new ones.
+    const bytes = notes.length === 1 ? notes[0]!.arguments.get(UNFINISHED) : undefined;
+    return { ok: true, value: bytes?.type === 'bytes' ? decodeExchanges(bytes.value) : NOTHING_UNFINISHED };
   }
 
   /** The unique name of the session. Undefined if it could not be stored. */
@@ -147,10 +156,18 @@ export class SessionQueue {
     };
     for (;;) {
       const consumed = await session.consume(request);
-      if (consumed.ok || isOver()) return undefined;
+      if (isOver()) return undefined;
+      if (consumed.ok) return this.#dropLateNotes();
       if (consumed.error.code !== 'exclusive-consumer') return consumed.error;
       await wait(RETRY_MS);
     }
+  }
+
+  /** An earlier connection on a slow node may have stored its exchanges after this one began without them. They are outdated now. */
+  async #dropLateNotes(): Promise<BrokerError | undefined> {
+    const bindings = this.#deps.session.bindings(this.#name!);
+    const taken = await this.#takeUnfinished(bindings.ok ? bindings.value : []);
+    return taken.ok ? undefined : taken.error;
   }
 
   /** `replaced` is the same filter with other options. */
@@ -164,6 +181,8 @@ export class SessionQueue {
     if (!bound.ok) return bound.error;
     const isSame =
       replaced === undefined ||
+      // The next connection may need the other binding.
+      this.#deps.isOver() ||
       this.#expirySeconds === undefined ||
       (replaced.id === subscription.id && optionBits(replaced.options) === optionBits(subscription.options));
     return isSame ? undefined : this.unsubscribe(replaced);

@@ -1,3 +1,4 @@
+import { isSystemTopic } from '../messages/system-topics.ts';
 import type { SubscriptionOptions } from '../packets/packets.ts';
 import type { QoS } from '../packets/spec.ts';
 import { hasWildcard, matches } from '../packets/topics.ts';
@@ -23,8 +24,11 @@ export class Subscriptions {
   /** Filters without wildcards, found by the topic itself. */
   readonly #plain = new Map<string, Subscription>();
   readonly #patterns = new Map<string, Subscription>();
+  /** The numbers of subscriptions with No Local, and to topics of the broker itself. */
+  #noLocal = 0;
+  #ofSystem = 0;
   /** Filters that the user may not read at the moment. They match nothing. */
-  refused = new Set<string>();
+  readonly refused = new Set<string>();
 
   get size(): number {
     return this.#plain.size + this.#patterns.size;
@@ -36,7 +40,11 @@ export class Subscriptions {
 
   /** Whether some subscriptions exclude the client's own messages. */
   get hasNoLocal(): boolean {
-    return this.all().some(({ options }) => options.noLocal);
+    return this.#noLocal > 0;
+  }
+
+  get hasSystemTopics(): boolean {
+    return this.#ofSystem > 0;
   }
 
   get(filter: string): Subscription | undefined {
@@ -44,11 +52,14 @@ export class Subscriptions {
   }
 
   set(subscription: Subscription): void {
+    this.#count(this.get(subscription.filter), -1);
+    this.#count(subscription, 1);
     this.#of(subscription.filter).set(subscription.filter, subscription);
     this.refused.delete(subscription.filter);
   }
 
   delete(filter: string): void {
+    this.#count(this.get(filter), -1);
     this.#of(filter).delete(filter);
   }
 
@@ -62,6 +73,12 @@ export class Subscriptions {
       if (matches(filter, topic) && !this.refused.has(filter)) found.push(subscription);
     }
     return matchOf(isOwn ? found.filter(({ options }) => !options.noLocal) : found);
+  }
+
+  #count(subscription: Subscription | undefined, change: 1 | -1): void {
+    if (subscription === undefined) return;
+    if (subscription.options.noLocal) this.#noLocal += change;
+    if (isSystemTopic(subscription.filter)) this.#ofSystem += change;
   }
 
   #of(filter: string): Map<string, Subscription> {

@@ -1,0 +1,102 @@
+import { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import { generate, type Packet, parser } from 'mqtt-packet';
+import { expect, it } from 'vitest';
+import { SeededRandom } from '../../../src/lib/random.ts';
+import { MqttServer } from '../../../src/protocols/mqtt/mqtt-server.ts';
+import { connectionRoom } from '../../harness/clients/connection-room.ts';
+import { CONNECT } from '../../harness/clients/mqtt-client.ts';
+import { seeds } from '../../harness/runs.ts';
+import { ShellCluster } from './shell-cluster.ts';
+
+const ATTEMPTS = 25;
+
+/** A connection of the client `till` to a server, without a socket. It acknowledges nothing. */
+class Till {
+  readonly packets: Packet[] = [];
+  readonly #stream: Duplex;
+  readonly #version: 4 | 5;
+
+  constructor(server: MqttServer, protocolVersion: 4 | 5, expirySeconds = 3_600) {
+    this.#version = protocolVersion;
+    const parsing = parser({ protocolVersion }).on('packet', packet => this.packets.push(packet));
+    const stream = new Duplex({
+      read() {},
+      write(chunk, _, done) {
+        parsing.parse(Buffer.from(chunk));
+        done();
+      },
+      final: () => void stream.destroy(),
+    });
+    this.#stream = stream;
+    server.acceptStream(Object.assign(stream, { resetAndDestroy: () => stream.destroy() }), new Socket());
+    const login = { clientId: 'till', clean: false, username: 'guest', password: Buffer.from('guest') };
+    this.send({ ...CONNECT, ...login, protocolVersion, properties: { sessionExpiryInterval: expirySeconds } });
+  }
+
+  send(packet: object): void {
+    this.#stream.push(generate(packet as Packet, { protocolVersion: this.#version }));
+  }
+
+  drop(): void {
+    this.#stream.destroy();
+  }
+
+  all<Name extends Packet['cmd']>(name: Name) {
+    return this.packets.filter((packet): packet is Extract<Packet, { cmd: Name }> => packet.cmd === name);
+  }
+}
+
+async function scene(seed: number, version: 4 | 5, expirySeconds?: number) {
+  const cluster = await ShellCluster.formed({ seed });
+  const { world } = cluster;
+  const logger = { info() {}, warn() {}, error() {} };
+  const servers = cluster
+    .running()
+    .map(
+      ({ broker, clock }) =>
+        new MqttServer({ exchange: 'amq.topic' }, { broker, clock, logger, room: connectionRoom() }),
+    );
+  const connect = async (): Promise<Till> => {
+    const till = new Till(servers[0]!, version, expirySeconds);
+    await world.until('CONNACK', () => till.all('connack').length > 0);
+    return till;
+  };
+  const first = await connect();
+  first.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'pay', qos: 2 }] });
+  await world.until('SUBACK', () => first.all('suback').length > 0);
+  return { cluster, world, servers, connect, first };
+}
+
+it.each(seeds(15))('overlapping connections on slow nodes keep a session and its messages (seed %i)', async seed => {
+  const version = seed % 2 === 0 ? 5 : 4;
+  const { cluster, world, servers, connect, first } = await scene(seed, version);
+  const random = new SeededRandom(seed).fork('overlaps');
+  const bodies = Array.from({ length: 10 }, (_, i) => `payment ${i}`);
+  for (const [i, payload] of bodies.entries())
+    first.send({ cmd: 'publish', topic: 'pay', payload, qos: 1, messageId: i + 1 });
+  await world.until('all confirms', () => first.all('puback').length === bodies.length);
+  const syncMs = [30, 100, 700][seed % 3]!;
+  for (const node of cluster.running()) node.diskMsMin = random.integer(syncMs / 2, syncMs);
+  const tills = [first];
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    if (random.next() < 0.5) tills.at(-1)!.drop();
+    if (random.next() < 0.3) await world.run(5 * syncMs);
+    tills.push(new Till(servers[random.integer(0, 2)]!, version));
+    await world.run(random.integer(0, 8 * syncMs));
+  }
+  for (const node of cluster.running()) node.diskMsMin = 0;
+  await world.run(10_000);
+  const last = await connect();
+  await world.run(2_000);
+  const absent = [...tills.slice(1), last].flatMap(till => till.all('connack')).filter(one => !one.sessionPresent);
+  expect(absent).toEqual([]);
+  expect(last.all('publish').map(({ payload }) => String(payload))).toEqual(bodies);
+});
+
+it('a session that has expired is absent', async () => {
+  const { world, connect, first } = await scene(1, 5, 2);
+  first.drop();
+  await world.run(4_000);
+  expect((await connect()).all('connack')).toMatchObject([{ sessionPresent: false }]);
+});
