@@ -219,10 +219,11 @@ export class ChannelPublisher {
       const refused = this.#rewrite(properties);
       if (refused !== undefined) return this.#refusal(refused);
     }
-    if (this.#transaction !== undefined) return this.#hold(this.#transaction);
+    const ended = about?.note && this.#progressEnded.bind(this);
+    if (this.#transaction !== undefined) return this.#hold(this.#transaction, ended);
     publish.sequence = this.#confirms === undefined ? 0 : this.#confirms.take();
     if (this.#isMandatory) this.#keep(publish);
-    const result = this.#context.session.publish(publish, about?.note && this.#progressEnded.bind(this));
+    const result = this.#context.session.publish(publish, ended);
     return result === 'routed' ? undefined : this.#notRouted(publish, this.#isMandatory, result);
   }
 
@@ -265,9 +266,9 @@ export class ChannelPublisher {
   }
 
   /** Checks the message now, as without a transaction, and holds it until tx.commit. */
-  #hold(transaction: ChannelTransaction): AmqpError | undefined {
+  #hold(transaction: ChannelTransaction, ended?: (end: PublishEnd) => void): AmqpError | undefined {
     const refused = this.#context.session.checkPublish(this.#publish);
-    return refused ? toAmqpError(refused) : transaction.hold(this.#publish, this.#isMandatory);
+    return refused ? toAmqpError(refused) : transaction.hold(this.#publish, this.#isMandatory, ended);
   }
 
   #notRouted(

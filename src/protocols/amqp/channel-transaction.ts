@@ -1,4 +1,4 @@
-import type { ConsumerHandle, SettleHow } from '../../broker/port/broker.ts';
+import type { ConsumerHandle, PublishEnd, SettleHow } from '../../broker/port/broker.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
 import type { AmqpPublish } from './amqp-publish.ts';
 import type { ChannelContext } from './channel-context.ts';
@@ -13,9 +13,13 @@ export interface TransactionMemory {
   heldBytes: number;
 }
 
+/** See `BrokerSession.publish`. */
+type Ended = ((end: PublishEnd) => void) | undefined;
+
 interface HeldPublish {
   readonly publish: AmqpPublish;
   readonly isMandatory: boolean;
+  readonly ended: Ended;
 }
 
 /** A delivery that the client has settled within a transaction. */
@@ -47,7 +51,7 @@ export class ChannelTransaction {
     this.#returned = returned;
   }
 
-  hold(publish: AmqpPublish, isMandatory: boolean): AmqpError | undefined {
+  hold(publish: AmqpPublish, isMandatory: boolean, ended: Ended): AmqpError | undefined {
     const bytes = publish.properties.length + publish.bodyBytes + MESSAGE_COST_BYTES;
     const { transactionBytesMax } = this.#context.limits;
     if (this.#memory.heldBytes + bytes > transactionBytesMax) {
@@ -56,7 +60,7 @@ export class ChannelTransaction {
     }
     this.#heldBytes += bytes;
     this.#memory.heldBytes += bytes;
-    this.#publishes.push({ publish: publish.copy(), isMandatory });
+    this.#publishes.push({ publish: publish.copy(), isMandatory, ended });
     return undefined;
   }
 
@@ -80,16 +84,16 @@ export class ChannelTransaction {
   publishHeld(): boolean {
     for (; this.#handedOver < this.#publishes.length; this.#handedOver++) {
       if (!this.#context.broker.mayPublish) return false;
-      const { publish, isMandatory } = this.#publishes[this.#handedOver]!;
+      const { publish, isMandatory, ended } = this.#publishes[this.#handedOver]!;
       publish.sequence = ++this.#lastSequence;
       if (isMandatory) publish.gone = () => this.#publish(publish, true);
-      this.#publish(publish, isMandatory);
+      this.#publish(publish, isMandatory, ended);
     }
     return true;
   }
 
-  #publish(publish: AmqpPublish, isMandatory: boolean): void {
-    const result = this.#context.session.publish(publish);
+  #publish(publish: AmqpPublish, isMandatory: boolean, ended?: Ended): void {
+    const result = this.#context.session.publish(publish, ended);
     if (result === 'routed') return;
     // If the exchange was deleted after the check, the message is unroutable.
     if (result !== 'unroutable' && result.code !== 'no-exchange') this.#hasFailed = true;

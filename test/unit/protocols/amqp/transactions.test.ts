@@ -33,6 +33,27 @@ describe('a channel with transactions', () => {
     );
   });
 
+  it('logs progress that the queue refuses', async () => {
+    const connection = await openConnection();
+    connection.broker.noteEnd = 'refused';
+    await expectTranscript(
+      connection,
+      `
+      > 1 queue.declare queue=q
+      < 1 queue.declare-ok queue=q
+      > 1 basic.publish routingKey=q body=one
+      > 1 basic.get queue=q
+      < 1 basic.get-ok deliveryTag=1 routingKey=q body=one
+      > 1 tx.select
+      < 1 tx.select-ok
+      > 1 basic.publish routingKey=amq.progress.1 body=half
+      `,
+    );
+    connection.push(methodBytes(1, { name: 'tx.commit' }));
+    await connection.turn();
+    expect(connection.events).toEqual([expect.stringContaining('warn the progress of a job is dropped: ')]);
+  });
+
   it('forgets messages that are rolled back, and those of a channel that closes', async () => {
     await expectTranscript(
       await openConnection(),
