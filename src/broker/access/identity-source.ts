@@ -1,6 +1,6 @@
 import { failed } from '../../lib/result.ts';
 import type { Result } from '../port/broker.ts';
-import { type BrokerError, brokerErrorText, isTransient } from '../port/broker-error.ts';
+import { type BrokerError, brokerErrorText } from '../port/broker-error.ts';
 import { CERTIFIED, type Credentials, type Identity } from '../port/identity.ts';
 
 /** One step of a login, for operators who want to know why a user cannot log in. */
@@ -48,7 +48,7 @@ export async function identify(
     refusals.find(refusal => refusal.code === 'login-refused' && refusal.isProven);
   if (decisive !== undefined) return failed(decisive);
   const text = refusals.map(brokerErrorText).join('; ') || 'no source of users knows such credentials';
-  return failed({ code: 'login-refused', text, ...(refusals.some(isTransient) && { isTransient: true }) });
+  return failed({ code: 'login-refused', text });
 }
 
 type Answers = Result<Identity, readonly BrokerError[]>;

@@ -16,7 +16,6 @@ export type BrokerError =
       readonly text: string;
       readonly isProven?: true;
       readonly isLocked?: true;
-      readonly isTransient?: true;
     }
   | { readonly code: 'access-refused'; readonly text: string; readonly isTransient?: true }
   | { readonly code: 'no-vhost'; readonly vhost: string }

@@ -90,12 +90,10 @@ export class TokenSource implements IdentitySource {
     const claims = await this.#verified(text);
     const fault = claims.ok ? findRefusal(claims.value, this.#config, this.#clock.wallMs()) : claims.error;
     if (claims.ok && fault === undefined) return succeeded(readToken(claims.value, this.#config));
-    const lacksKey = this.trouble !== undefined && this.#keys.find(headerOf(text)?.kid).length === 0;
-    return failed({
-      code: 'login-refused',
-      text: `the token is not valid: ${fault}`,
-      ...(lacksKey && { isTransient: true }),
-    });
+    const isIssuerAway = this.trouble !== undefined && this.#config.signingKeys.size === 0;
+    if (isIssuerAway && this.#keys.find(headerOf(text)?.kid).length === 0)
+      return failed({ code: 'unavailable', text: `the token issuer does not answer: ${fault}` });
+    return failed({ code: 'login-refused', text: `the token is not valid: ${fault}` });
   }
 
   /** Returns the claims of a token with a valid signature, otherwise the reason. */

@@ -3,7 +3,7 @@ import type { BrokerError } from '../../broker/port/broker-error.ts';
 import type { ConnectionLink } from '../../broker/port/connection-link.ts';
 import { type CertificateLogin, type Identity, NO_IDENTITY } from '../../broker/port/identity.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
-import { toAmqpError } from './error-text.ts';
+import { refusedConnection, toAmqpError } from './error-text.ts';
 import type { Frame } from './frame-parser.ts';
 import type { FrameWriter } from './frame-writer.ts';
 import { type ClientFacts, clientFacts, connectionStart, negotiate, refusedLogin, type Tuning } from './handshake.ts';
@@ -44,6 +44,9 @@ type State = 'header' | 'starting' | 'authenticating' | 'tuning' | 'opening' | '
  *
  * header -> starting (start is sent) -> authenticating (waits for the broker) -> tuning (tune is sent) -> opening
  * -> connecting (waits for the broker)
+ *
+ * RabbitMQ's clients for Java and .NET take each end of a connection between start and tune for a wrong password, and Spring's listeners
+ * then stop for good. So a refusal that only means "not now" is postponed: the client gets tune, and the refusal answers its open.
  */
 export class ConnectionHandshake {
   readonly #parts: HandshakeParts;
@@ -51,6 +54,7 @@ export class ConnectionHandshake {
   #state: State = 'header';
   #identity: Identity = NO_IDENTITY;
   #mechanism = '';
+  #postponed: AmqpError | undefined;
   #client: ClientFacts = clientFacts(new Map());
   #tuning: Tuning;
   readonly #mechanisms: readonly Mechanism[];
@@ -106,6 +110,14 @@ export class ConnectionHandshake {
     return unexpectedMethod(method, state);
   }
 
+  /** Makes this error the answer to connection.open. Returns false if the connection can end with it at once. */
+  postpone(error: AmqpError): boolean {
+    if (this.#state !== 'starting' && this.#state !== 'authenticating') return false;
+    this.#postponed = error;
+    if (this.#state === 'authenticating') this.#offerTuning();
+    return true;
+  }
+
   #login(method: MethodOf<'connection.start-ok'>): AmqpError | undefined {
     const { broker, peerAddress } = this.#parts;
     this.#client = clientFacts(method.clientProperties);
@@ -116,17 +128,24 @@ export class ConnectionHandshake {
     this.#mechanism = method.mechanism;
     const credentials = mechanism.read(method.response);
     this.#state = 'authenticating';
-    this.#owner.wait(broker.authenticate(credentials, peerAddress), result => this.#authenticated(result));
+    if (this.#postponed !== undefined) this.#offerTuning();
+    else this.#owner.wait(broker.authenticate(credentials, peerAddress), result => this.#authenticated(result));
     return undefined;
   }
 
   #authenticated(result: Result<Identity>): void {
-    if (!result.ok) {
+    if (this.#postponed !== undefined) return;
+    if (result.ok) {
+      this.#identity = result.value;
+      this.#offerTuning();
+    } else if (result.error.code === 'unavailable') this.postpone(refusedConnection(result.error));
+    else {
       const error = this.#refuseLogin(result.error);
       if (error !== undefined) this.#owner.fail(error, 'connection.start-ok');
-      return;
     }
-    this.#identity = result.value;
+  }
+
+  #offerTuning(): void {
     this.#state = 'tuning';
     const { limits, writer } = this.#parts;
     const { channelMax, frameBytesMax, heartbeatSeconds } = limits;
@@ -139,9 +158,8 @@ export class ConnectionHandshake {
     writer.method(0, tune);
   }
 
-  /** The client learns the reason only if the password was right. A node outside the cluster knows no users, so the client may retry. */
+  /** The client learns the reason only if the password was right. */
   #refuseLogin(refusal: BrokerError): AmqpError | undefined {
-    if (refusal.code === 'unavailable') return amqpError('connection-forced', refusal.text);
     if (this.#client.wantsAuthenticationClose) {
       this.#owner.report(toAmqpError(refusal));
       const mayKnow = refusal.code === 'login-refused' && refusal.isProven;
@@ -162,7 +180,8 @@ export class ConnectionHandshake {
     return undefined;
   }
 
-  #open({ virtualHost }: MethodOf<'connection.open'>): undefined {
+  #open({ virtualHost }: MethodOf<'connection.open'>): AmqpError | undefined {
+    if (this.#postponed !== undefined) return this.#postponed;
     this.#state = 'connecting';
     const { product, version, platform, name } = this.#client;
     this.#owner.enter({
@@ -174,6 +193,7 @@ export class ConnectionHandshake {
       details: { product, version, platform, mechanism: this.#mechanism, ...this.#tuning },
       ...(this.#parts.link && { link: this.#parts.link }),
     });
+    return undefined;
   }
 }
 

@@ -208,7 +208,11 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
   }
 
   dismissed(text: string): void {
-    this.#fail(amqpError('connection-forced', text), 0, 0);
+    const error = amqpError('connection-forced', text);
+    if (this.#state === 'handshake' && this.#handshake.postpone(error)) {
+      this.#host.closing();
+      this.#host.inputMayGoOn();
+    } else this.#fail(error, 0, 0);
   }
 
   /** Called after a timeout, a missing heartbeat or the end of the socket. Writes nothing more. */
@@ -377,7 +381,7 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
       if (this.#state !== 'running') return;
       const refused = fault ?? this.#connection!.recheckRights();
       if (refused === undefined) this.writer.method(0, { name: 'connection.update-secret-ok' });
-      else this.#failIn('connection.update-secret', amqpError('not-allowed', toAmqpError(refused).text));
+      else this.#failIn('connection.update-secret', refusedConnection(refused));
     });
   }
 

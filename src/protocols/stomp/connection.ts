@@ -410,6 +410,8 @@ async function logIn(
   const entered = await enter(broker, credentials, request, listener);
   if (entered.ok) return succeeded(entered.value);
   const { error } = entered;
+  // A wrong password has the same `message`, after which applications give up.
+  if (error.code === 'unavailable') return failed(fromBrokerError(error));
   // A client with the right password gets the exact reason.
   if (error.code !== 'login-refused' || error.isProven)
     return failed({ ...fromBrokerError(error), message: BAD_CONNECT });

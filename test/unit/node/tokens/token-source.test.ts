@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SignJWT } from 'jose';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { brokerErrorText } from '../../../../src/broker/port/broker-error.ts';
 import { parseConfig } from '../../../../src/node/config/config.ts';
 import { TokenSource } from '../../../../src/node/tokens/token-source.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
@@ -44,7 +45,7 @@ async function open(oauth2: Readonly<Record<string, unknown>> = { issuer: issuer
 async function enter(source: TokenSource, proof: string): Promise<string | undefined> {
   const known = await source.identify({ user: 'x', proof });
   if (known === undefined) return undefined;
-  return known.ok ? known.value.name : known.error.code === 'login-refused' ? known.error.text : known.error.code;
+  return known.ok ? known.value.name : brokerErrorText(known.error);
 }
 
 const keysAsked = (): number => issuer.asked.filter(path => path === '/keys').length;
@@ -112,7 +113,9 @@ describe('the issuer is asked for its keys', () => {
     expect(await enter(source, 'a password')).toBeUndefined();
     await expect.poll(() => issuer.asked).toHaveLength(1);
     clock.advance(5_000);
-    expect(await entered).toMatchObject({ error: { text: expect.stringContaining('unknown key'), isTransient: true } });
+    expect(await entered).toMatchObject({
+      error: { code: 'unavailable', text: expect.stringContaining('unknown key') },
+    });
     expect(warnings).toEqual([
       expect.stringMatching(/cannot get the keys of the token issuer: .*no answer within 5 s/),
     ]);

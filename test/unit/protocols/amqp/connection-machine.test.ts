@@ -119,6 +119,32 @@ describe('the handshake', () => {
     });
   });
 
+  it.each([
+    ['the broker cannot check it', 'no majority'],
+    ['the node stops before it', 'shutdown'],
+    ['the node stops during it', 'shutdown'],
+  ])('refuses a login only after tune if %s', async (when, text) => {
+    const connection = await started();
+    let answer = (): void => {};
+    connection.broker.authenticate = () =>
+      new Promise(resolve => {
+        answer = () => resolve(failed({ code: 'unavailable', text: 'no majority' }));
+      });
+    if (when.includes('before')) connection.machine.stopped(text);
+    const login = { mechanism: 'PLAIN', response: utf8Encode('\0guest\0guest'), locale: '' };
+    connection.push(methodBytes(0, { name: 'connection.start-ok', clientProperties: new Map(), ...login }));
+    const first = readAll(await connection.turn());
+    if (when.includes('during')) connection.machine.stopped(text);
+    answer();
+    expect([...first, ...readAll(await connection.turn())]).toMatchObject([{ method: { name: 'connection.tune' } }]);
+    connection.push(methodBytes(0, { name: 'connection.tune-ok', channelMax: 0, frameMax: 0, heartbeat: 0 }));
+    connection.push(methodBytes(0, { name: 'connection.open', virtualHost: '/' }));
+    expect(readAll(await connection.turn())).toMatchObject([
+      { method: { name: 'connection.close', replyCode: 320, replyText: expect.stringContaining(text) } },
+    ]);
+    expect(connection.broker.connections.size).toBe(0);
+  });
+
   it('refuses a login without a word to clients that cannot hear it', async () => {
     await expectTranscript(
       await started(),
