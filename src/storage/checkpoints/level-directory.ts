@@ -46,7 +46,8 @@ interface OpenedLevel {
 
 /**
  * Opens the key-value store in a directory. A damaged store is set aside next to it, and replaced by an empty one. Its contents
- * come from other nodes, because the journal knows which checkpoints must exist (R16). A store that was set aside earlier is deleted.
+ * come from other nodes, because the journal knows which checkpoints must exist (R16). A store that was set aside earlier is deleted,
+ * except with `mendsTables`: a recovery has no other nodes, so that store may be the only copy.
  * Throws the error of the system or of LevelDB if the directory cannot be used for another reason, such as a read error.
  */
 export async function openLevel(
@@ -66,7 +67,8 @@ export async function openLevel(
   if (opened.ok) return { store: opened.value, setAside: undefined, mended };
   const kept = await whyKept?.();
   if (kept !== undefined) throw new Error(`${opened.error}; ${kept}`);
-  const aside = setAsideOf(directory);
+  let aside = setAsideOf(directory);
+  for (let number = 2; options.mendsTables && existsSync(aside); number++) aside = `${setAsideOf(directory)}.${number}`;
   rmSync(aside, { recursive: true, force: true });
   renameSync(directory, aside);
   mkdirSync(directory);

@@ -82,6 +82,16 @@ describe('a damaged key-value store', () => {
     expect(found).toMatchObject({ error: expect.stringMatching(/Corruption.*warren cluster recover/) });
   });
 
+  it('does not replace an older one in a recovery', async () => {
+    mkdirSync(`${level()}.damaged`);
+    writeFileSync(`${level()}.damaged/older`, 'the only copy');
+    rmSync(join(level(), 'CURRENT'));
+    const logger = { info() {}, warn() {}, error() {} };
+    await workOnDisk(configOf('warren-2'), { isForReal: true, mendsTables: true }, logger, async () => succeeded({}));
+    expect(readdirSync(`${level()}.damaged`)).toEqual(['older']);
+    expect(readdirSync(`${level()}.damaged.2`)).toContain('000005.ldb');
+  });
+
   it('is named if a start has set it aside', async () => {
     renameSync(level(), `${level()}.damaged`);
     mkdirSync(level());
