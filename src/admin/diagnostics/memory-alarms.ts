@@ -1,5 +1,12 @@
 import type { MemberState } from '../../broker/operators/cluster-state.ts';
-import { bytesOf, largeKinds, type MemoryKind, memoryText, mibText } from '../../broker/operators/node-memory.ts';
+import {
+  bytesOf,
+  largeKinds,
+  type MemoryKind,
+  memoryText,
+  mibText,
+  surplusOfRecords,
+} from '../../broker/operators/node-memory.ts';
 import type { Problem } from '../../broker/operators/problem.ts';
 
 /** A queue with less than this share of the watermark is no cause of an alarm. */
@@ -31,6 +38,14 @@ export function* memoryAlarmOf({ name: node, facts }: MemberState): Generator<Pr
     next: `publishers are blocked until there is more: give the node more memory, or ${remedy}; see docs/operate/nodes.md`,
     about: { kind: 'node', name: node },
   };
+  const surplus = memory && surplusOfRecords(memory);
+  if (surplus !== undefined)
+    yield {
+      level: 'error',
+      text: `node ${node} ${surplus.text}`,
+      next: surplus.next,
+      about: { kind: 'node', name: node },
+    };
   for (const { vhost, name, use } of memory?.largest ?? []) {
     const [kind] = largeKinds(use);
     if (kind === undefined || !isLarge(bytesOf(use))) continue;

@@ -21,6 +21,8 @@ export interface NodeMemory {
   /** The size up to which records grow, and the part of them that does not count towards the watermark. Missing in 0.7.0. */
   readonly recordBytesMax?: number;
   readonly spareBytes?: number;
+  /** The size of the records that this node has memory for. Missing before 1.0.0. */
+  readonly recordBudget?: number;
   /** The largest first. The partitions of a queue count together. */
   readonly largest: readonly { readonly vhost: string; readonly name: string; readonly use: MemoryUse }[];
 }
@@ -55,6 +57,19 @@ export const mibText = (bytes: number): string => `${formatCount(Math.round(byte
 /** The kinds with at least a MiB, the largest first. */
 export const largeKinds = (use: MemoryUse): MemoryKind[] =>
   MEMORY_KINDS.filter(kind => use[kind] >= MIB).sort((a, b) => use[b] - use[a]);
+
+/** Records hover around their budget, so they exceed it only from this factor on. */
+const ABOVE_BUDGET = 1.1;
+
+/** Says what a node must do that has found more records than it has memory for. Undefined if its records fit. */
+export function surplusOfRecords({ use, recordBudget = Number.POSITIVE_INFINITY }: NodeMemory) {
+  const bytes = recordBytesOf(use);
+  if (bytes <= recordBudget * ABOVE_BUDGET) return undefined;
+  return {
+    text: `has found ${mibText(bytes)} of job states, results and history entries, but its budget is ${mibText(recordBudget)}`,
+    next: 'they do not shrink to the budget by themselves: restart the node with more memory, or set a lower track-max or history-max-length in a policy, which deletes the oldest ones on all nodes; see docs/operate/capacity.md',
+  };
+}
 
 export const memoryText = (use: MemoryUse): string =>
   largeKinds(use)

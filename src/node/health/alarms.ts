@@ -1,4 +1,4 @@
-import type { NodeMemory } from '../../broker/operators/node-memory.ts';
+import { type NodeMemory, surplusOfRecords } from '../../broker/operators/node-memory.ts';
 import type { Logger } from '../../lib/logger.ts';
 
 /** Reasons why publishers on this node wait. */
@@ -38,8 +38,14 @@ export class AlarmLog {
     }
     if (isShortOfMemory === this.#isShortOfMemory) return;
     this.#isShortOfMemory = isShortOfMemory;
-    if (isShortOfMemory)
-      this.#logger.error(this.#memory(), 'low on memory: publishers on this node are stopped until there is more');
+    if (isShortOfMemory) this.#logShortMemory();
     else this.#logger.info({}, 'memory is sufficient again: publishers continue');
+  }
+
+  #logShortMemory(): void {
+    const memory = this.#memory();
+    this.#logger.error(memory, 'low on memory: publishers on this node are stopped until there is more');
+    const surplus = surplusOfRecords(memory);
+    if (surplus !== undefined) this.#logger.error({}, `this node ${surplus.text}; ${surplus.next}`);
   }
 }
