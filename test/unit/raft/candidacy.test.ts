@@ -187,3 +187,50 @@ describe('a replica that lost what it had acknowledged', () => {
     expect(raft.term).toBe(7);
   });
 });
+
+describe('an election with slow disks', () => {
+  const TIMEOUT = DEFAULT_OPTIONS.electionTimeoutTicks;
+  const asked = { from: THREE, to: ONE, force: false, last: { term: 0, index: 0 } };
+  const pass = (raft: Raft, ticks: number): void => {
+    for (let tick = 0; tick < ticks; tick++) raft.tick();
+  };
+
+  /** Returns a replica whose vote for another one is being written. */
+  function voter() {
+    const raft = newRaft();
+    raft.step({ ...asked, type: 'vote-request', from: TWO, term: 2 });
+    return { raft, write: raft.takeReady()!.write!.number };
+  }
+
+  it('is won by votes that arrive after many timeouts', () => {
+    const raft = newRaft();
+    raft.campaign('preferred');
+    raft.step({ type: 'pre-vote-response', from: TWO, to: ONE, term: 2, granted: true });
+    raft.writeCompleted(raft.takeReady()!.write!.number);
+    pass(raft, 6 * TIMEOUT);
+    raft.step({ type: 'vote-response', from: TWO, to: ONE, term: 2, granted: true });
+    expect([raft.role, raft.term]).toEqual(['leader', 2]);
+  });
+
+  it('is not disturbed by a voter whose vote is still being written', () => {
+    const { raft } = voter();
+    pass(raft, 60 * TIMEOUT);
+    raft.step({ ...asked, type: 'pre-vote-request', term: 3 });
+    expect(raft.takeReady()).toBeUndefined();
+  });
+
+  it.each([
+    [0, 0],
+    [DEFAULT_OPTIONS.heartbeatTicks, 0],
+    [6 * TIMEOUT, 12 * TIMEOUT],
+    [15 * TIMEOUT, 20 * TIMEOUT],
+  ])('is repeated after a write of %i ticks with a backoff of %i ticks', (writeTicks, backoffTicks) => {
+    const { raft, write } = voter();
+    pass(raft, writeTicks);
+    raft.writeCompleted(write);
+    let ticks = writeTicks;
+    for (; raft.role === 'follower'; ticks++) raft.tick();
+    expect(ticks - backoffTicks).toBeGreaterThan(TIMEOUT / 2);
+    expect(ticks - backoffTicks).toBeLessThanOrEqual(2 * TIMEOUT + 1);
+  });
+});
