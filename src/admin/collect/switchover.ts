@@ -14,13 +14,15 @@ import { isReplicatedJobQueue } from '../../broker/session/consuming/suspended-w
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
-import { CLOCK_OFFSET_REPORTED_MS } from '../../cluster/peers/node-gossip.ts';
 import type { PreparationStep } from '../../cluster/standby/handed-clients.ts';
 import type { StandbyState } from '../../cluster/standby/recovery-point-maker.ts';
 import type { Offer, OfferAnswer } from '../../cluster/standby/succession.ts';
 import { type Clock, pause, until } from '../../lib/clock.ts';
 import type { NodeId } from '../../lib/ids.ts';
 import { failed, succeeded } from '../../lib/result.ts';
+
+/** A switchover is refused if the clock of the standby is further ahead, because messages would expire early. */
+const STANDBY_AHEAD_MS_MAX = 30_000;
 
 const CHECK_MS = 250;
 /** The time for each of: the end of a preparation, the disconnection of all clients, and the next recovery point on the standby. */
@@ -185,7 +187,7 @@ export class SwitchoverCoordinator {
     if (state.alarm !== undefined) return `${standbyAlarmText(name, state.alarm)}, so it would block publishers`;
     // The promoted standby is the only voter, so the time of the shards jumps to its clock (R28).
     const { aheadMs = 0 } = members.clockOffsets().find(one => one.name === name) ?? {};
-    if (aheadMs > CLOCK_OFFSET_REPORTED_MS)
+    if (aheadMs > STANDBY_AHEAD_MS_MAX)
       return `the clock of standby ${name} is ${durationText(Math.round(aheadMs / 1_000) * 1_000)} ahead, so messages would expire early: set the clocks of both sites by NTP`;
     return state.upToMs === undefined ? `standby ${name} is catching up` : undefined;
   }

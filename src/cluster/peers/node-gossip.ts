@@ -8,6 +8,7 @@ import {
   type ReportedTime,
   type Shortages,
 } from '../metadata/lease-frames.ts';
+import { STALE_MS } from '../shard/shard-time.ts';
 import { PeerClock } from './peer-clock.ts';
 import type { Peers } from './peers.ts';
 
@@ -16,13 +17,12 @@ export interface NodeGossipDependencies {
   readonly clock: Clock;
   readonly peers: Peers;
   readonly own: () => Shortages;
+  /** The latest time in the logs of this node's replicated shards. */
+  readonly lastEntryMs: () => number;
   readonly times: { own(): readonly ReportedTime[]; told(leader: NodeId, time: ReportedTime): void };
 }
 
 const NO_NEWS: Omit<Gossip, 'wallMs'> = { disk: false, memory: false, isLeaving: false, times: [] };
-
-/** Gossip about other clocks can be as old as the lease of a node, so smaller differences may not be real. */
-export const CLOCK_OFFSET_REPORTED_MS = 30_000;
 
 /** State that the nodes send each other with each renewal of their leases, and at once when it changes. */
 export class NodeGossip {
@@ -95,7 +95,10 @@ export class NodeGossip {
     this.#isAnyShortOfMemory = this.nodesShortOf('memory').length > 0;
   }
 
-  /** Returns the current wall clock times of these nodes, as far as they are known (R28). */
+  /**
+   * Returns the current wall clock times of these nodes, as far as they are known, the earliest first (R28). After an outage, a bare
+   * majority may run, and its earliest clock would decide. So if that one alone is before the log's last entry, it counts as the next one.
+   */
   wallClocksMs(nodes: readonly NodeId[]): number[] {
     const { self, clock } = this.#deps;
     const nowMs = clock.monotonicMs();
@@ -104,6 +107,11 @@ export class NodeGossip {
       const gossip = this.#others.get(node);
       if (node === self) clocks.push(clock.wallMs());
       else if (gossip !== undefined) clocks.push(nowMs + gossip.clock.offsetMs);
+    }
+    const [first = 0, second = first] = clocks.sort((a, b) => a - b);
+    if (second - first > STALE_MS) {
+      const leastMs = this.#deps.lastEntryMs() - STALE_MS;
+      if (first < leastMs && second >= leastMs) clocks[0] = second;
     }
     return clocks;
   }

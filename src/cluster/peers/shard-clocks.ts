@@ -11,7 +11,7 @@ export interface ShardClocksDependencies {
   readonly self: NodeId;
   /** The time of day by most nodes' clocks. */
   readonly wallMs: () => number;
-  readonly replicas: () => Pick<Replicas, 'times' | 'shard'>;
+  readonly replicas: () => Pick<Replicas, 'times' | 'shard' | 'shards'>;
   readonly volatile: () => Pick<VolatileShard, 'leaderRole'> | undefined;
 }
 
@@ -43,6 +43,14 @@ export class ShardClocks {
   told(node: NodeId, { group, timeMs }: ReportedTime): void {
     if (node !== this.#deps.self) this.#deps.replicas().shard(group)?.timeTold(node, timeMs);
     this.#aheadMs.set(group || -node, timeMs - this.#deps.wallMs());
+  }
+
+  /** Returns the latest time that this node has applied. A shard with one voter does not count, because one clock has set its time. */
+  lastEntryMs(): number {
+    let lastMs = 0;
+    for (const { driver, machine } of this.#deps.replicas().shards())
+      if (driver.raft.membership.voters.length > 1) lastMs = Math.max(lastMs, machine.timeMs);
+    return lastMs;
   }
 
   /** Returns how far a home is ahead; 0 if that is less than a second. */

@@ -81,7 +81,10 @@ export class LeaderBalance {
       if (driver.raft.role !== 'leader' || nowMs - atMs < AGAIN_MS) continue;
       const staying = shards.get(driver.group)?.replicas;
       const mayLead = (node: NodeId): boolean =>
-        !isLeaving(node) && !isSlow(node) && members.currentIncarnation(node) !== undefined && staying?.includes(node) !== false;
+        !isLeaving(node) &&
+        !isSlow(node) &&
+        members.currentIncarnation(node) !== undefined &&
+        staying?.includes(node) !== false;
       if (handOver(driver, mayLead, turn)) this.#shed.set(driver.group, { atMs: nowMs, turn: turn + 1 });
     }
   }

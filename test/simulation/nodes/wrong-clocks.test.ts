@@ -34,8 +34,45 @@ it('names each node with a wrong clock once, also if that node reports nothing i
   expect(await problemsAt(cluster, ['node-4'])).toEqual(named);
 });
 
+it.each([
+  [1_000, 'ahead of'],
+  [-1_000, 'behind'],
+])('names a clock that is off by %i ms', async (aheadMs, how) => {
+  const cluster = await withClocks([aheadMs]);
+  await cluster.world.run(12_000);
+  expect(await problemsAt(cluster, cluster.names)).toEqual([
+    `the clock of node node-0 is 1000 ms ${how} the other nodes`,
+  ]);
+});
+
+it.each([
+  { nodes: 3, aheadMs: -HOUR_MS },
+  { nodes: 3, aheadMs: HOUR_MS },
+  { nodes: 5, aheadMs: -HOUR_MS },
+])('a bare majority of $nodes nodes ignores a clock that is $aheadMs ms ahead after an outage', async given => {
+  const cluster = await ShellCluster.formed({ nodes: given.nodes });
+  const { world, names } = cluster;
+  const client = await cluster.client('node-0');
+  await client.declare('q');
+  client.publish('q', 'before');
+  await world.run(2_000);
+  for (const name of names) cluster.kill(name);
+  await world.run(60_000);
+  const started = names.slice(0, (names.length + 1) / 2);
+  for (const name of started) cluster.start(name);
+  cluster.node('node-1').clock.wallAheadMs = given.aheadMs;
+  await world.run(15_000);
+  const nowMs = cluster.node('node-0').clock.wallMs();
+  const nodes = started.map(name => cluster.node(name).cluster!);
+  const shardsMs = nodes.flatMap(({ replicas }) => replicas.times().map(({ timeMs }) => timeMs));
+  expect(shardsMs.length).toBeGreaterThan(0);
+  for (const ms of [...shardsMs, ...nodes.map(({ members }) => members.wallMs())])
+    expect(Math.abs(ms - nowMs)).toBeLessThan(1_000);
+  expect(await problemsAt(cluster, started)).toEqual([expect.stringContaining('the clock of node node-1 is')]);
+});
+
 it('names no node for small differences, after its clock was set, or while it is down', async () => {
-  const cluster = await withClocks([HOUR_MS, -HOUR_MS, 0, 5_000, -5_000], { nodes: 5 });
+  const cluster = await withClocks([HOUR_MS, -HOUR_MS, 0, 500, -500], { nodes: 5 });
   cluster.node('node-0').clock.wallAheadMs = 0;
   cluster.kill('node-1');
   await cluster.world.run(15_000);
