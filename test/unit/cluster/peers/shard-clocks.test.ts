@@ -14,6 +14,7 @@ const clocksWith = (replicaMs: number | undefined): ShardClocks =>
     wallMs: () => NOW_MS,
     replicas: () => ({
       times: () => [],
+      shards: () => [].values(),
       shard: () =>
         replicaMs === undefined ? undefined : ({ machine: { timeMs: replicaMs }, timeTold: () => {} } as never),
     }),
