@@ -76,6 +76,7 @@ export interface CreditedConsumer {
   readonly isSuspended: boolean;
   readonly isWithheld: boolean;
   readonly isHeldBack: boolean;
+  readonly isUnpermitted: boolean;
   sendToClient(delivery: HomeDelivery): void;
 }
 
@@ -219,7 +220,7 @@ export class PartitionCredit implements PrefetchMember {
   arrived(delivery: HomeDelivery): void {
     const { number } = delivery;
     this.received = number;
-    if (this.client?.allows(number) === false) this.#takeBack(number);
+    if (this.consumer.isUnpermitted || this.client?.allows(number) === false) this.#takeBack(number);
     else if (this.#readAhead?.isActive && !this.isBelowPrefetch) this.#readAhead.park(delivery);
     else this.#send(delivery);
     this.client?.received(this.received);

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type IdentitySource, identify } from '../../../../src/broker/access/identity-source.ts';
+import { StoredIdentity } from '../../../../src/broker/access/stored-users.ts';
 import type { Result } from '../../../../src/broker/port/broker.ts';
 import {
   CERTIFIED,
@@ -146,6 +147,32 @@ it('keeps clients while their permissions are changed in two steps, and closes t
   expect(guest.connection.mayReadFrom('amq.topic', 'subscribed')).toBe(false);
   clear();
   expect(afterSeconds(30)).toEqual([[], "access to vhost '/' refused for user 'guest'"]);
+});
+
+it.each([
+  ['with acknowledgements', {}],
+  ['with a prefetch', { window: 10 }],
+  ['without acknowledgements', { autoAck: true }],
+])('gives a consumer %s no message while its permissions are cleared, not even one in flight', async (_, options) => {
+  const all = { vhost: '/', configure: '.*', write: '.*', read: '.*' };
+  gateway.access.apply({ kind: 'put-user', user: 'leaver', mustBeNew: false, password: undefined, tags: [] });
+  gateway.access.apply({ kind: 'set-permissions', user: 'leaver', ...all });
+  const guest = await Client.connect();
+  const leaver = await Client.connect(service, new StoredIdentity('leaver', gateway.access));
+  await guest.declare('q');
+  await leaver.consume('q', 1, options);
+  guest.publish('q', 'in flight');
+  gateway.access.apply({ kind: 'clear-permissions', user: 'leaver', vhost: '/' });
+  service.recheckAccess();
+  guest.publish('q', 'later');
+  await leaver.flush();
+  expect([leaver.taken, await countOf('q')]).toEqual([[], '2/1']);
+
+  gateway.access.apply({ kind: 'set-permissions', user: 'leaver', ...all });
+  service.recheckAccess();
+  await leaver.flush();
+  expect(leaver.taken).toMatchObject(['in flight', 'later'].map(body => ({ body, redelivered: false })));
+  expect([leaver.cancelled, leaver.closedReason]).toEqual([[], undefined]);
 });
 
 it('leaves no consumer behind whose user loses the permission while its queue moves', async () => {

@@ -101,6 +101,7 @@ function divided(workers: readonly string[], isInOrder: boolean, prefetch = 0) {
       isSuspended: false,
       isWithheld: false,
       isHeldBack: false,
+      isUnpermitted: false,
       prefetch: 0,
       numbers: new DeliveryNumbers<PartitionConsumer>(false),
       defer: () => false,
