@@ -11,6 +11,7 @@ import {
   HealthCheckResponse_ServingStatus as Serving,
 } from '../../gen/grpc/health/v1/health_pb.ts';
 import { grpcMethod } from '../../grpc-wire/service-methods.ts';
+import { callError, toServiceError } from './status.ts';
 
 /** gRPC's standard health service. All services of a node are available or none, so they have one status. */
 export class HealthService {
@@ -32,7 +33,7 @@ export class HealthService {
   addTo(server: Server): void {
     const check: handleUnaryCall<HealthCheckRequest, HealthCheckResponse> = ({ request: { service } }, callback) => {
       if (this.#services.includes(service)) callback(null, this.#answer());
-      else callback({ code: status.NOT_FOUND, details: `there is no service ${service}` });
+      else callback(toServiceError(callError(status.NOT_FOUND, 'NO_SERVICE', `there is no service ${service}`)));
     };
     const watch: handleServerStreamingCall<HealthCheckRequest, HealthCheckResponse> = call => {
       const isKnown = this.#services.includes(call.request.service);

@@ -8,6 +8,9 @@ import { unreachable } from '../../lib/assert.ts';
 
 const DOMAIN = 'warren';
 const DETAILS_KEY = 'grpc-status-details-bin';
+/** An error travels in trailers, and HTTP/2 sends none above 64 KiB. The text is in them twice, once with three characters for a byte. */
+const TEXT_BYTES_MAX = 8_192;
+const FACT_BYTES_MAX = 512;
 
 /** An error for clients. Programs decide by the code; the reason distinguishes cases with the same code. */
 export interface CallError {
@@ -40,12 +43,31 @@ export class RefusedCall extends Error {
 export const invalidArgument = (text: string): CallError => callError(status.INVALID_ARGUMENT, 'INVALID', text);
 
 /** Returns the error in the form of grpc-js, with the details in the trailer that the gRPC error model defines. */
-export function toServiceError({ code, reason, text, facts }: CallError): ServiceError {
+export function toServiceError(error: CallError): ServiceError {
+  const { code, reason, text, facts } = withinTrailers(error);
   const info = create(ErrorInfoSchema, { reason, domain: DOMAIN, metadata: { ...facts } });
   const details = create(StatusSchema, { code, message: text, details: [anyPack(ErrorInfoSchema, info)] });
   const metadata = new Metadata();
   metadata.set(DETAILS_KEY, Buffer.from(toBinary(StatusSchema, details)));
   return Object.assign(new Error(text), { code, details: text, metadata });
+}
+
+/** Shortens the names that a client has sent, and the text. */
+function withinTrailers(error: CallError): CallError {
+  let { text } = error;
+  const facts = Object.entries(error.facts).map(([name, value]) => {
+    const short = shortened(value, FACT_BYTES_MAX);
+    if (short !== value) text = text.replaceAll(value, () => short);
+    return [name, short];
+  });
+  return { ...error, text: shortened(text, TEXT_BYTES_MAX), facts: Object.fromEntries(facts) };
+}
+
+/** Keeps the beginning and the end, which both may say what is wrong. */
+function shortened(text: string, bytesMax: number): string {
+  if (Buffer.byteLength(text) <= bytesMax) return text;
+  const bytes = Buffer.from(text);
+  return `${bytes.subarray(0, bytesMax / 2)}...${bytes.subarray(-bytesMax / 2)}`;
 }
 
 export function fromBrokerError(error: BrokerError): CallError {

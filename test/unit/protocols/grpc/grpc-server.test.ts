@@ -1,6 +1,7 @@
 import { Client, credentials, status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import { OPERATOR_CONNECTIONS } from '../../../../src/protocols/grpc/grpc-server.ts';
+import { invalidArgument, toServiceError } from '../../../../src/protocols/grpc/status.ts';
 import { connectionRoom } from '../../../harness/clients/connection-room.ts';
 import { errorInfoOf, loginMetadata } from '../../../harness/clients/grpc-client.ts';
 import { consuming, GrpcPort, message } from '../../../harness/clients/grpc-port.ts';
@@ -25,6 +26,21 @@ describe('queues and exchanges', () => {
     await client.call('deleteExchange', { name: 'e' });
     expect(await client.call('deleteQueue', { name: 'q' })).toMatchObject({ messageCount: 0n });
     expect(grpc.broker.connections.size).toBe(1);
+  });
+
+  it('keeps the beginning and the end of an error that no trailer could hold', () => {
+    const { details } = toServiceError(invalidArgument(`type ${'€'.repeat(40_000)} is unknown`));
+    expect(details).toMatch(/^type .{1,3000} is unknown$/);
+  });
+
+  it.each([
+    ['purgeQueue', { name: 'q'.repeat(40_000) }],
+    ['describeQueue', { name: '€'.repeat(40_000) }],
+    ['bindQueue', { queue: 'q'.repeat(40_000), exchange: 'e'.repeat(40_000) }],
+  ] as const)('%s with an overlong name gets its error', async (name, request) => {
+    const client = grpc.connect();
+    const error = await client.call(name, request).catch(caught => caught);
+    expect([status.NOT_FOUND, status.INVALID_ARGUMENT]).toContain(error.code);
   });
 
   it.each([
