@@ -13,6 +13,7 @@ import { type OpenedPort, remedy } from './listeners/open-port.ts';
 import type { RootLogger } from './log/logging.ts';
 import type { NodeResources } from './resources.ts';
 import { linkSecurity } from './tls/node-links.ts';
+import { ownHost } from './tls/peer-check.ts';
 
 export interface NodeNetworkDependencies {
   readonly clock: Clock;
@@ -78,7 +79,7 @@ export class NodeNetwork {
       clock: pulse,
       random: random.fork('links'),
     });
-    const security = linkSecurity(identity, logger, config.tls);
+    const security = linkSecurity(identity, logger, config.tls, ownHost(config));
     this.#isTls = security !== undefined;
     this.#transport = new GrpcTransport(
       {

@@ -56,7 +56,12 @@ async function transportAt(
   opened.push(identity.value);
   return new GrpcTransport(
     { listenHosts: ['127.0.0.1'], listenPort: port, secret, bounds: BOUNDS },
-    { listener, clock, random: new SeededRandom(port), security: linkSecurity(identity.value, logger, config) },
+    {
+      listener,
+      clock,
+      random: new SeededRandom(port),
+      security: linkSecurity(identity.value, logger, config, 'localhost'),
+    },
   );
 }
 
@@ -116,6 +121,15 @@ it.each([
   await a.listener.until(() => a.listener.all('refused').length > 0);
   expect(a.listener.all('refused')).toMatchObject([{ peer: 'b', reason: expect.stringMatching(reason) }]);
   expect(a.listener.all('turned-away')).toEqual([]);
+});
+
+it('links nodes whose certificates have only their full names', async () => {
+  const a = await start('a', 'required', { hosts: ['localhost.corp.example'] }, 'localhost');
+  const b = await start('b', 'required', { hosts: ['*.corp.example'] }, 'localhost');
+  a.transport.addPeer({ nodeName: 'b', address: b.address });
+  b.transport.addPeer({ nodeName: 'a', address: a.address });
+  await b.listener.until(() => b.transport.link('a') !== undefined);
+  expect([...a.listener.all('refused'), ...b.listener.all('refused')]).toEqual([]);
 });
 
 it('refuses callers whose certificate is not theirs', async () => {

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { KeyAndCertificate } from '../../src/cli/server/throw-away-authority.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { Certificates, nowMs } from '../harness/nodes/certificates.ts';
+import { runHere } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -53,6 +54,14 @@ it('serves AMQP clients with TLS 1.2 and 1.3, and has no port without TLS if tha
   await client.close();
   expect(await tryTls({ maxVersion: 'TLSv1.2' })).toBe('TLSv1.2');
   expect(await tryTls()).toBe('TLSv1.3');
+});
+
+it('tells the command line which name to expect', async () => {
+  const address = ['--address', `tls://127.0.0.1:${cluster.ports[0]!.grpcTls}`];
+  const expecting = (name: string) =>
+    runHere(['users', 'list', ...address, '--authority', certificates.tls.authorityFile, '--server-name', name]);
+  expect(await expecting('localhost')).toMatchObject({ code: 0 });
+  expect(await expecting('other.example')).toMatchObject({ code: 1, error: expect.stringMatching(/not for other/) });
 });
 
 it('is reached by a shovel that trusts its authority, and by no other', async () => {

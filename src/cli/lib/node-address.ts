@@ -33,6 +33,11 @@ export const ADDRESS_FLAGS: readonly FlagSpec[] = [
     value: 'FILE',
     help: 'with TLS: certificate authority of the nodes (WARREN_AUTHORITY; default: the public authorities)',
   },
+  {
+    name: 'server-name',
+    value: 'NAME',
+    help: "with TLS: name that the node's certificate must have (WARREN_SERVER_NAME; default: the host in the address)",
+  },
   { name: 'certificate', value: 'FILE', help: 'with TLS: client certificate (WARREN_CERTIFICATE)' },
   {
     name: 'key',
@@ -88,10 +93,11 @@ export async function channelTo(
   if (place === undefined) return failed(`${address} is not of the form tls://HOST:PORT`);
   const tls = own === undefined ? succeeded({ host: place.host, contexts: [contextOf(flags)] }) : await ownTls(own);
   if (!tls.ok) return failed(`no TLS with ${target}: ${tls.error}`);
+  const host = flags.get('server-name') ?? variable('WARREN_SERVER_NAME') ?? tls.value.host;
   let reason: string | undefined;
   for (const context of tls.value.contexts) {
-    const found = await probeSecurely(place, tls.value.host, { context, explain: tlsReason }, new SystemClock());
-    if (found.found === 'secure') return succeeded({ target, ...secureCalls(context, tls.value.host) });
+    const found = await probeSecurely(place, host, { context, explain: tlsReason }, new SystemClock());
+    if (found.found === 'secure') return succeeded({ target, ...secureCalls(context, host) });
     reason ??= found.found === 'fault' ? found.reason : 'it does not use TLS; remove tls://';
   }
   return failed(`no TLS with ${target}: ${reason}`);

@@ -1,3 +1,5 @@
+export const MISSING_ROOT = 'the root certificate of its chain is missing among the trusted authorities';
+
 /** Explanations of OpenSSL's and Node.js's codes for operators. Other codes are shown as they are. */
 const MEANINGS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'nothing listens there',
@@ -21,7 +23,8 @@ const MEANINGS: Readonly<Record<string, string>> = {
   CERT_NOT_YET_VALID: 'its certificate is not valid yet',
   DEPTH_ZERO_SELF_SIGNED_CERT: 'its certificate is self-signed',
   SELF_SIGNED_CERT_IN_CHAIN: 'its certificate is of an unknown authority',
-  UNABLE_TO_GET_ISSUER_CERT: 'its certificate is of an unknown authority',
+  // An issuing authority is trusted, but OpenSSL needs a chain up to a root.
+  UNABLE_TO_GET_ISSUER_CERT: MISSING_ROOT,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'its certificate is of an unknown authority',
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'its certificate is of an unknown authority',
   INVALID_PURPOSE: 'its certificate is for another purpose (extended key usage)',

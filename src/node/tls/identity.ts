@@ -60,6 +60,10 @@ export class TlsIdentity {
     return this.#material.options;
   }
 
+  get certificate(): X509Certificate {
+    return this.#material.certificate;
+  }
+
   get context(): SecureContext {
     return this.#material.context;
   }

@@ -3,20 +3,26 @@ import type { LinkSecurity } from '../../replication/transport/link-security.ts'
 import type { TlsConfig } from '../config/tls-options.ts';
 import { TlsAcceptor } from './acceptor.ts';
 import { tlsReason } from './error-reasons.ts';
+import { domainsIn, searchDomains } from './full-names.ts';
 import type { TlsIdentity } from './identity.ts';
 
-/** Returns the TLS settings for links between nodes. Undefined for links without TLS. */
+/** Returns the TLS settings for links between nodes. Undefined for links without TLS. `ownHost` is the host at which others reach this node. */
 export function linkSecurity(
   identity: TlsIdentity | undefined,
   logger: Logger,
   { nodes }: TlsConfig,
+  ownHost = '',
 ): LinkSecurity | undefined {
   if (identity === undefined || nodes === 'off') return undefined;
   const acceptor = new TlsAcceptor({ certificates: 'required', applicationProtocols: ['h2'] }, { identity, logger });
+  const searched = searchDomains();
   return {
     isRequired: nodes === 'required',
     get context() {
       return identity.context;
+    },
+    get domains() {
+      return [...domainsIn(identity.certificate, ownHost), ...searched];
     },
     admit: (socket, secured) => acceptor.admit(socket, secured),
     explain: tlsReason,

@@ -1,17 +1,24 @@
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { Duplex, PassThrough } from 'node:stream';
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { findHostMismatch } from '../../replication/transport/link-security.ts';
 import { parseAddress } from '../../replication/transport/peer-address.ts';
 import type { Config } from '../config/config.ts';
-import { tlsReason } from './error-reasons.ts';
+import { MISSING_ROOT, tlsReason } from './error-reasons.ts';
+import { domainsIn } from './full-names.ts';
+
+/** Returns the host at which other nodes reach this one, if it knows that. */
+export const ownHost = ({ nodeName, peers, listen }: Config): string | undefined =>
+  parseAddress(peers.find(({ name }) => name === nodeName)?.address ?? listen.clusterAddress)?.host;
 
 /** Returns the host for which peers check this node's certificate. Undefined if it has no peers, never uses TLS with them, or cannot know the host. */
-export function checkedHost({ nodeName, peers, listen, tls, standby }: Config): string | undefined {
+export function checkedHost(config: Config): string | undefined {
+  const { nodeName, peers, tls, standby } = config;
   // Nodes with lower names open the links, and those of another site may know a standby by another address.
   if (tls.nodes === 'off' || peers.every(({ name }) => (standby ? name <= nodeName : name === nodeName)))
     return undefined;
-  return parseAddress(peers.find(({ name }) => name === nodeName)?.address ?? listen.clusterAddress)?.host;
+  return ownHost(config);
 }
 
 /** Returns an error text if peers that trust the same authorities would refuse this node's certificate. */
@@ -22,9 +29,12 @@ export async function refusalByPeers(
 ): Promise<string | undefined> {
   const reason = await handshakeFault(options, host).catch(tlsReason);
   if (reason === undefined) return undefined;
+  if (reason === MISSING_ROOT)
+    return `"tls.authorityFile" has the authority that issued ${file}, but the root certificate of its chain is missing; add the root to that file`;
   return (
-    `other nodes would refuse this node, because ${reason}. "tls.certificateFile" ${file} must be valid for ${host}, ` +
-    'for servers and clients, and be signed by "tls.authorityFile"; if it is meant only for clients, set "tls.nodes" to off'
+    `other nodes would refuse this node, because ${reason}. "tls.certificateFile" ${file} must be valid for ${host} or its full DNS name, ` +
+    'for servers and clients, and be signed by "tls.authorityFile", with all intermediate certificates in one of the two files; ' +
+    'if it is meant only for clients, set "tls.nodes" to off'
   );
 }
 
@@ -45,6 +55,7 @@ async function handshakeFault(options: SecureContextOptions, host: string): Prom
   const [called] = await Promise.all([accepted, once(client, 'secureConnect')]);
   const refusing = [client, called].find(side => !side.authorized);
   if (refusing !== undefined) return tlsReason({ code: String(refusing.authorizationError), message: 'not valid' });
-  const misnomer = findHostMismatch(client.getPeerCertificate(), host);
+  const certificate = client.getPeerCertificate();
+  const misnomer = findHostMismatch(certificate, host, domainsIn(new X509Certificate(certificate.raw), host));
   return misnomer && `its ${misnomer}`;
 }

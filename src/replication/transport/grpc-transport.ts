@@ -222,7 +222,8 @@ export class GrpcTransport implements Transport {
     const certificate = call.getAuthContext()?.sslPeerCertificate;
     const options = this.#handshakeOptions();
     const decide = (peer: NodeIdentity): LinkDecision => {
-      const misnomer = certificate && findHostMismatch(certificate, parseAddress(peer.address)?.host ?? '');
+      const misnomer =
+        certificate && findHostMismatch(certificate, parseAddress(peer.address)?.host ?? '', this.#security?.domains);
       return misnomer === undefined
         ? options.decide(peer)
         : { accept: false, reason: `node '${peer.nodeName}': its ${misnomer}` };

@@ -11,6 +11,8 @@ export interface LinkSecurity {
   readonly isRequired: boolean;
   /** This node's present certificate and its authority. */
   readonly context: SecureContext;
+  /** The domains in which the certificate of a node may have its host. */
+  readonly domains: readonly string[];
   /** Performs the TLS handshake with a caller, which must have a certificate. Refused connections are closed and logged. */
   admit(socket: Socket, secured: (socket: Socket) => void): void;
   /** Explains an error of a handshake. */
@@ -33,11 +35,21 @@ export function whenTlsIsKnown(socket: Socket, known: (isTls: boolean) => void):
   });
 }
 
-/** Explains why a node's certificate is not valid for the host at which others reach the node. */
-export const findHostMismatch = (certificate: PeerCertificate, host: string): string | undefined =>
-  checkServerIdentity(host, certificate) === undefined
-    ? undefined
-    : `certificate is for ${certificate.subjectaltname ?? 'no host'}, not for ${host}`;
+/** Explains why a node's certificate is not valid for the host at which others reach the node, nor for that host in one of the domains. */
+export function findHostMismatch(
+  certificate: PeerCertificate,
+  host: string,
+  domains: readonly string[] = [],
+): string | undefined {
+  const names = [host, ...(isIP(host) === 0 ? domains.map(domain => `${host}.${domain}`) : [])];
+  if (names.some(name => checkServerIdentity(name, certificate) === undefined)) return undefined;
+  return `certificate is for ${certificate.subjectaltname ?? 'no host'}, not for ${host}`;
+}
+
+const identityCheck = (host: string, domains?: readonly string[]) => (_: string, certificate: PeerCertificate) => {
+  const misnomer = findHostMismatch(certificate, host, domains);
+  return misnomer === undefined ? undefined : new Error(`its ${misnomer}`);
+};
 
 export interface CallSecurity {
   readonly credentials: ChannelCredentials;
@@ -47,10 +59,10 @@ export interface CallSecurity {
 export const PLAIN_CALLS: CallSecurity = { credentials: credentials.createInsecure(), options: {} };
 
 /** Returns the settings for calls to a node whose configured address contains this host, whatever its IP address is. */
-export function secureCalls(context: SecureContext, host: string): CallSecurity {
+export function secureCalls(context: SecureContext, host: string, domains?: readonly string[]): CallSecurity {
   return {
     credentials: credentials.createFromSecureContext(context, {
-      checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+      checkServerIdentity: identityCheck(host, domains),
     }),
     options: { 'grpc.ssl_target_name_override': serverName(host) },
   };
@@ -66,7 +78,7 @@ export type SecureProbe = { readonly found: 'secure' | 'plain' } | { readonly fo
 export function probeSecurely(
   address: SocketAddress,
   host: string,
-  { context, explain }: Pick<LinkSecurity, 'context' | 'explain'>,
+  { context, explain, domains }: Pick<LinkSecurity, 'context' | 'explain'> & Partial<Pick<LinkSecurity, 'domains'>>,
   clock: Clock,
 ): Promise<SecureProbe> {
   return new Promise(resolve => {
@@ -75,10 +87,7 @@ export function probeSecurely(
       secureContext: context,
       servername: serverName(host),
       ALPNProtocols: ['h2'],
-      checkServerIdentity: (_, certificate) => {
-        const misnomer = findHostMismatch(certificate, host);
-        return misnomer === undefined ? undefined : new Error(`its ${misnomer}`);
-      },
+      checkServerIdentity: identityCheck(host, domains),
     });
     const finish = (result: SecureProbe): void => {
       cancel();

@@ -175,7 +175,7 @@ export class PeerConnection {
       return { done: 'not-secure', reason: `no TLS with ${where}: it does not use TLS` };
     }
 
-    const calls = found?.found === 'secure' ? secureCalls(security!.context, name) : PLAIN_CALLS;
+    const calls = found?.found === 'secure' ? secureCalls(security!.context, name, security!.domains) : PLAIN_CALLS;
     const dial = new Dial({ host, port }, calls, clock);
     this.#dial = dial;
     const handshake = new CallerHandshake(handshakeOptions(), this.nodeName, this.#address);

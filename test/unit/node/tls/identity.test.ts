@@ -156,3 +156,21 @@ it('reads files in DER, in UTF-16, and with the authority first', async () => {
     });
   }
 });
+
+it('accepts full names for the host of the node, and names a missing root', async () => {
+  const host = 'warren-0.warren-nodes';
+  for (const name of [`${host}.shop.svc.cluster.local`, '*.warren-nodes.shop.svc.cluster.local'])
+    expect(await read(certificates.files('full', { hosts: [name] }), host)).toBeInstanceOf(TlsIdentity);
+  expect(await read(certificates.files('other', { hosts: ['*.example.com'] }), host)).toMatch(/not for warren-0/);
+
+  const root = new ThrowAwayAuthority('root', nowMs() - DAY_MS, 30);
+  const issuing = new ThrowAwayAuthority('issuing', nowMs() - DAY_MS, 30, root);
+  const own = issuing.issue({ subject: { CN: 'node' }, hosts: [host], fromMs: nowMs() - DAY_MS, days: 30 });
+  const files = certificates.tls;
+  writeFileSync(files.certificateFile, own.certificate);
+  writeFileSync(files.keyFile, own.key);
+  writeFileSync(files.authorityFile, issuing.certificate);
+  expect(await read(files, host)).toMatch(/the root certificate of its chain is missing; add the root/);
+  appendFileSync(files.authorityFile, root.certificate);
+  expect(await read(files, host)).toBeInstanceOf(TlsIdentity);
+});
