@@ -1,3 +1,4 @@
+import { NEWEST_VERSION } from '../lib/versions.ts';
 import { WrongInput } from '../node/config/text-input.ts';
 import { VERSION } from '../node/config/version.ts';
 import { findCommand } from './command-table.ts';
@@ -12,6 +13,8 @@ export async function runCommand(given: readonly string[]): Promise<number> {
   const [first, ...rest] = given;
   if (first === undefined || first === '--help') return help([]);
   if (first === 'help') return help(rest);
+  // For the Helm chart's check before an upgrade. Releases up to 0.8.0 print their number instead.
+  if (first === 'version' && rest[0] === '--behaviour') return printed(`${NEWEST_VERSION}\n`);
   if (first === 'version' || first === '--version') return printed(`${VERSION}\n`);
   if (first === 'rabbitmq-server') {
     const { runRabbitmqServer } = await import('./server/rabbitmq-server.ts');

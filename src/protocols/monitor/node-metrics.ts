@@ -135,6 +135,11 @@ export function nodeMetrics(sources: MonitorSources, queues: number): string {
           'Time at which the TLS certificate in use or one of its issuers expires',
           facts.certificateEndMs / 1_000,
         ),
+    one(
+      'warren_behaviour_version',
+      'Behaviour version of the cluster, which a release must support to open its data',
+      sources.behaviourVersion(),
+    ),
     sources.podTemplate === undefined
       ? ''
       : new Family('warren_pod_info', 'Checksum of the template of the pod')

@@ -59,6 +59,8 @@ export interface MonitorSources {
   readonly journalBytes: () => number;
   /** The 99th percentile since the previous call, in seconds. */
   readonly loopDelay: () => number;
+  /** The behaviour version of the cluster, as far as this node knows. 0 while it belongs to none. */
+  readonly behaviourVersion: () => number;
   /** The checksum of the pod's template, if the Helm chart has started the node. */
   readonly podTemplate?: string | undefined;
 }
