@@ -22,7 +22,7 @@ export const DRILL_COMMAND: Command = {
     {
       name: 'url',
       value: 'URL,...',
-      help: 'the nodes: amqp://USER:PASSWORD@HOST:PORT/VHOST, or amqps, grpc, grpcs; after the first one, HOST or HOST:PORT is enough',
+      help: 'the nodes: amqp://USER:PASSWORD@HOST:PORT/VHOST, or amqps, grpc, grpcs; after the first one, HOST or HOST:PORT is enough. Without :PASSWORD, it is WARREN_PASSWORD',
     },
     { name: 'seconds', value: 'SECONDS', help: 'end after this time (default: at Ctrl-C)' },
     {

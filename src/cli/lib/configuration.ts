@@ -23,9 +23,11 @@ import { ignoredVariables } from '../../node/config/ignored-variables.ts';
 import { configOfInstance, INSTANCES_MAX } from '../../node/config/instance.ts';
 import { withoutAbsentAuthority } from '../../node/config/pod-variables.ts';
 import { type ConvertedConf, convertRabbitmqConf, keyOf } from '../../node/config/rabbitmq-conf.ts';
+import { fileVariable } from '../../node/config/secret-files.ts';
 import { lineAndColumnAfter, readTextFile, WrongInput } from '../../node/config/text-input.ts';
 import { parseZone, ZONE_OPTION } from '../../node/config/zone-option.ts';
 import { usableBytes } from '../../node/health/process-memory.ts';
+import { privacyWarnings } from '../../node/store/private-directory.ts';
 import type { FlagSpec } from './arguments.ts';
 
 const MINUTE_MS = 60_000;
@@ -71,7 +73,7 @@ export function configWarnings(
   if (volumeProblem !== undefined) warnings.push(`this node ${volumeProblem.text}; ${volumeProblem.next}`);
   if (/^\s|\s$/.test(config.defaultPassword))
     warnings.push('the password of "defaultUser" begins or ends with a space');
-  warnings.push(...pluginWarnings(config));
+  warnings.push(...pluginWarnings(config), ...privacyWarnings(config.dataDir));
   const { keepMs } = config.audit;
   if (keepMs > 0 && keepMs < DAY_MS) {
     warnings.push(`"audit.keep" is ${keepMs / MINUTE_MS} minutes; months are written with a capital M, such as 6M`);
@@ -193,6 +195,7 @@ function readTogether(
   if (!given.ok) throw new WrongInput(given.error);
   const isGiven = (option: string): boolean =>
     environment[environmentName(option)] !== undefined ||
+    Boolean(environment[fileVariable(environmentName(option))]) ||
     given.value.has(option) ||
     (option === 'defaultPassword' && isGiven('defaultPasswordFile'));
   const options = { isGiven, memoryBytes: usableBytes(), isMounted: files.every(file => file.isMounted) };

@@ -1,5 +1,6 @@
 import { SystemClock } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { variable } from '../lib/variables.ts';
 import { AmqpTarget } from './amqp-target.ts';
 import { GrpcTarget } from './grpc-target.ts';
 
@@ -68,7 +69,11 @@ function completed(address: string, first: URL | undefined): string {
   return `${protocol}//${username}:${password}@${address}${/:\d+$/.test(address) ? '' : `:${port}`}${pathname}${search}`;
 }
 
-export function urlsOf(addresses: readonly string[]): Result<URL[], string> {
+/** A user without a password gets that of `WARREN_PASSWORD`, because other users of the machine can see the command line. */
+export function urlsOf(
+  addresses: readonly string[],
+  password = variable('WARREN_PASSWORD') ?? '',
+): Result<URL[], string> {
   const urls: URL[] = [];
   for (const address of addresses) {
     const whole = completed(address.trim(), urls[0]);
@@ -78,6 +83,7 @@ export function urlsOf(addresses: readonly string[]): Result<URL[], string> {
         `${address.replace(/:(?!\/\/).*@/, ':***@')} is not of the form amqp://USER:PASSWORD@HOST:PORT/VHOST or grpc://USER:PASSWORD@HOST:PORT/VHOST`,
       );
     }
+    if (url.username !== '' && url.password === '') url.password = encodeURIComponent(password);
     urls.push(url);
   }
   const [first] = urls;

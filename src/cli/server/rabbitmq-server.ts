@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, openSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { keepNewFilesPrivate } from '../../node/store/private-directory.ts';
 import { complain, EXIT_OK } from '../lib/command.ts';
 import { readConfig } from '../lib/configuration.ts';
 import { installedNode } from '../lib/installed-node.ts';
@@ -30,6 +31,7 @@ export async function runRabbitmqServer(
   // The node must not keep the output of the script open, because a caller may wait for its end.
   const log = resolve(read.value.dataDir, LOG_FILE);
   try {
+    keepNewFilesPrivate();
     mkdirSync(read.value.dataDir, { recursive: true });
     const output = openSync(log, 'a', 0o600);
     const words = [...process.execArgv, process.argv[1]!, 'server', ...options];

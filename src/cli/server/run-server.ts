@@ -5,6 +5,7 @@ import { ProcessMemory } from '../../node/health/process-memory.ts';
 import { logOutput } from '../../node/log/log-output.ts';
 import { createLogger } from '../../node/log/logging.ts';
 import { type NodePorts, RunningNode } from '../../node/node.ts';
+import { keepNewFilesPrivate } from '../../node/store/private-directory.ts';
 import { EXIT_ERROR } from '../lib/command.ts';
 import { configWarnings, givenConfig } from '../lib/configuration.ts';
 
@@ -33,6 +34,7 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
   const read = givenConfig(flags);
   if (!read.ok) return complain(read.error);
   const config = read.value;
+  keepNewFilesPrivate();
   const logger = createLogger(config);
   logger.info({}, `the data directory is ${absolute(config.dataDir)}`);
   // A warning may be about the loss of data, so no log level hides it.

@@ -30,6 +30,7 @@ import {
 } from './option-kinds.ts';
 import { type PodFacts, podFacts } from './pod-variables.ts';
 import { buildProtocols, PROTOCOL_OPTIONS, type ProtocolConfig } from './protocol-options.ts';
+import { fileVariablesOf } from './secret-files.ts';
 import { buildTls, checkTls, TLS_OPTIONS, type TlsConfig } from './tls-options.ts';
 import { buildTracing, checkTracing, TRACING_OPTIONS, type TracingConfig } from './tracing-options.ts';
 import { givenSettings, peersSetting, type UsedSetting } from './used-settings.ts';
@@ -355,7 +356,7 @@ export type ConfigResult = Result<Config, string>;
 const PEERS_VARIABLE = environmentName('peers');
 /** Environment variables for commands that connect to a running node. `warren server` ignores them. */
 const CLIENT_VARIABLES: ReadonlySet<string> = new Set(
-  ['ADDRESS', 'AUTHORITY', 'CERTIFICATE', 'KEY', 'USER', 'PASSWORD'].map(name => `${PREFIX}${name}`),
+  ['ADDRESS', 'AUTHORITY', 'CERTIFICATE', 'KEY', 'SERVER_NAME', 'USER', 'PASSWORD'].map(name => `${PREFIX}${name}`),
 );
 
 /**
@@ -366,7 +367,7 @@ export function parseConfig(document: unknown, environment: Environment, only?: 
   const known = [...OPTIONS.map(option => option.path), 'peers'];
   const given = givenKeys(document, known);
   if (!given.ok) return given;
-  const variables = known.map(environmentName);
+  const variables = [...known.map(environmentName), ...fileVariablesOf(OPTIONS)];
   for (const name of Object.keys(environment)) {
     if (!name.startsWith(PREFIX) || CLIENT_VARIABLES.has(name) || variables.includes(name)) continue;
     if (isServiceLink(name, environment[name]!)) continue;

@@ -9,6 +9,7 @@ import {
   withoutLineBreak,
 } from './environment.ts';
 import type { Option, OptionValue } from './option-kinds.ts';
+import { fileVariable, mayBeFile, readVariableFile } from './secret-files.ts';
 
 /** Variables of RabbitMQ's container image, which existing compose files set. Those of Warren have priority. */
 const RABBITMQ_VARIABLES: Readonly<Record<string, string>> = {
@@ -70,11 +71,14 @@ function givenValue(
   file: ReadonlyMap<string, unknown>,
   environment: Environment,
 ): Result<GivenValue, string> {
-  const { path, fallback, wanted, isSecret } = option;
+  const { path, fallback, wanted, isSecret, isUrl } = option;
   const own = environmentName(path);
+  const inFile = mayBeFile(option) ? readVariableFile(own, environment) : succeeded(undefined);
+  if (!inFile.ok) return inFile;
   const other = RABBITMQ_VARIABLES[path] ?? (file.has(path) ? undefined : DEFAULT_VARIABLES[path]);
-  const variable = environment[own] === undefined ? (other ?? own) : own;
-  const text = environment[variable];
+  const direct = environment[own] === undefined ? (other ?? own) : own;
+  const variable = inFile.value === undefined ? direct : fileVariable(own);
+  const text = inFile.value ?? environment[direct];
   const given = text ?? file.get(path);
   if (given === undefined) {
     return succeeded(
@@ -102,7 +106,7 @@ function givenValue(
   if (!read.ok) return read;
   const value = option.parse(read.value);
   if (value === undefined) {
-    return failed(`${key} is ${isSecret ? 'wrong' : JSON.stringify(given)}; it must be ${wanted}`);
+    return failed(`${key} is ${isSecret || isUrl ? 'wrong' : JSON.stringify(given)}; it must be ${wanted}`);
   }
   if (text !== undefined && !option.isCompared && typeof value === 'string' && hasControlCharacter(value)) {
     return failed(`${variable} contains a line break or another control character; remove it`);

@@ -1,6 +1,7 @@
 import { canonicalName } from '../../broker/access/directory/distinguished-name.ts';
 import { nameInDirectory, USER_NAME } from '../../broker/access/directory/user-pattern.ts';
 import { parseJson } from '../../broker/policies/json-value.ts';
+import { shownUrl } from '../../lib/shown-url.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import {
   choice,
@@ -130,7 +131,7 @@ export function checkLdap(ldap: LdapConfig, isUsed: boolean): string | undefined
   if (servers.length === 0) return '"auth.order" lists ldap; set "ldap.servers" to the host names of the LDAP servers';
   const wrong = servers.find(server => /[/\s@]/.test(server) || /^[^:]+:\d*$/.test(server));
   if (wrong !== undefined) {
-    return `"ldap.servers" has ${JSON.stringify(wrong)}; it must be a host name alone: the port is "ldap.port", and "ldap.useTls" stands for ldaps://`;
+    return `"ldap.servers" has ${JSON.stringify(shownUrl(wrong))}; it must be a host name alone: the port is "ldap.port", and "ldap.useTls" stands for ldaps://`;
   }
   if (useTls && useStartTls) return '"ldap.useTls" and "ldap.useStartTls" exclude each other';
   const remote = servers.find(server => !isThisMachine(server));

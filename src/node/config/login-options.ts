@@ -1,8 +1,9 @@
 import { words } from '../../broker/access/tokens/claimed-scopes.ts';
 import type { TokenRules } from '../../broker/access/tokens/token.ts';
+import { shownUrl } from '../../lib/shown-url.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import { buildLdap, checkLdap, LDAP_OPTIONS, type LdapConfig } from './ldap-options.ts';
-import { flag, names, type Option, type OptionValue, text, texts } from './option-kinds.ts';
+import { flag, names, type Option, type OptionValue, text, texts, url } from './option-kinds.ts';
 
 /** Sources of users: the cluster, a directory, or an issuer of tokens. */
 const SOURCES = ['internal', 'ldap', 'oauth2'] as const;
@@ -43,8 +44,8 @@ export const LOGIN_OPTIONS: readonly Option[] = [
     'stored user of AMQP 1.0 clients that log in as ANONYMOUS; without it they are refused',
   ),
   text('oauth2.resourceServerId', '', 'required audience of tokens'),
-  text('oauth2.issuer', '', 'https address of the issuer of tokens; its keys are found by discovery'),
-  text('oauth2.jwksUrl', '', "https address of the issuer's keys, if it has no discovery"),
+  url('oauth2.issuer', 'https address of the issuer of tokens; its keys are found by discovery'),
+  url('oauth2.jwksUrl', "https address of the issuer's keys, if it has no discovery"),
   texts(
     'oauth2.signingKeys',
     "files with the issuer's keys (PEM, DER, JWK or a JWK set) by their ids; the issuer is not contacted then",
@@ -126,12 +127,12 @@ export function checkLogins({
   if (resourceServerId === '') return '"auth.order" lists oauth2; set "oauth2.resourceServerId", too';
   if (!hasIssuer) return '"auth.order" lists oauth2; set "oauth2.issuer" to the issuer of the tokens';
   if (jwksUrl !== '' && signingKeys.size > 0) return '"oauth2.jwksUrl" and "oauth2.signingKeys" exclude each other';
-  for (const [name, url] of [
+  for (const [name, address] of [
     ['issuer', issuer],
     ['jwksUrl', jwksUrl],
   ] as const) {
-    if (url !== '' && !mayBeAsked(url)) {
-      return `"oauth2.${name}" is ${JSON.stringify(url)}; it must begin with https:// (http:// on the machine itself)`;
+    if (address !== '' && !mayBeAsked(address)) {
+      return `"oauth2.${name}" is ${JSON.stringify(shownUrl(address))}; it must begin with https:// (http:// on the machine itself)`;
     }
   }
   if (algorithms.length === 0 || !algorithms.every(name => ALGORITHMS.includes(name))) {
@@ -142,9 +143,9 @@ export function checkLogins({
 }
 
 /** Whether answers from this address can be trusted: they must come over TLS, or from the machine itself. */
-export function mayBeAsked(url: string): boolean {
-  if (!URL.canParse(url)) return false;
-  const { protocol, hostname, username } = new URL(url);
+export function mayBeAsked(address: string): boolean {
+  if (!URL.canParse(address)) return false;
+  const { protocol, hostname, username } = new URL(address);
   const isHere = hostname === 'localhost' || /^127(\.\d+){3}$/.test(hostname) || hostname === '[::1]';
   return username === '' && (protocol === 'https:' || (protocol === 'http:' && isHere));
 }

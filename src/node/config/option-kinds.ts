@@ -12,6 +12,8 @@ export interface Option {
   readonly wanted: string;
   /** Whether the value is never shown. */
   readonly isSecret?: true;
+  /** Whether the value is a URL, which is shown without its login and its query. */
+  readonly isUrl?: true;
   /** Whether nodes compare the value. A variable is then used byte for byte, as in earlier releases. */
   readonly isCompared?: true;
   /** The minimum and the maximum of a number. */
@@ -34,6 +36,8 @@ export const secret = (path: string, help: string): Option => ({
   ...text(path, '', help, undefined, 'a string, in quotes if it has only digits'),
   isSecret: true,
 });
+
+export const url = (path: string, help: string): Option => ({ ...text(path, '', help), isUrl: true });
 
 export const integer = (path: string, fallback: number, min: number, max: number, help: string): Option => ({
   path,

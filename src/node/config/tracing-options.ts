@@ -1,5 +1,6 @@
 import { validateHeaderName, validateHeaderValue } from 'node:http';
-import { integer, type Option, type OptionValue, text, texts } from './option-kinds.ts';
+import { shownUrl } from '../../lib/shown-url.ts';
+import { integer, type Option, type OptionValue, text, texts, url } from './option-kinds.ts';
 
 const SPANS_PATH = '/v1/traces';
 /** Replaced by the id of the trace in `tracing.link`. */
@@ -18,16 +19,15 @@ export interface TracingConfig {
 }
 
 export const TRACING_OPTIONS: readonly Option[] = [
-  text('tracing.endpoint', '', `address of an OpenTelemetry collector (OTLP/HTTP); ${SPANS_PATH} is appended`),
+  url('tracing.endpoint', `address of an OpenTelemetry collector (OTLP/HTTP); ${SPANS_PATH} is appended`),
   {
     ...texts('tracing.headers', 'headers of requests to the collector, for example for authentication'),
     isSecret: true,
   },
   text('tracing.authorityFile', '', 'certificate authority of the collector (PEM), if it is not a public one'),
   integer('tracing.perSecond', 1_000, 1, 1_000_000, 'maximum number of spans that a node reports per second'),
-  text(
+  url(
     'tracing.link',
-    '',
     `address of a trace in your tracing system, with ${TRACE_PLACEHOLDER} for its id; the web UI links messages to it`,
   ),
 ];
@@ -56,7 +56,7 @@ export function checkTracing({ endpoint, headers, authorityFile, link }: Tracing
     return `"tracing.${names.length > 0 ? 'headers' : 'authorityFile'}" has no effect without "tracing.endpoint"`;
   }
   if (endpoint !== '' && !isWebAddress(endpoint)) {
-    return `"tracing.endpoint" is ${JSON.stringify(endpoint.slice(0, -SPANS_PATH.length))}; it must begin with http:// or https://`;
+    return `"tracing.endpoint" is ${JSON.stringify(shownUrl(endpoint.slice(0, -SPANS_PATH.length)))}; it must begin with http:// or https://`;
   }
   for (const name of names) {
     if (!isHeader(name, headers[name]!))

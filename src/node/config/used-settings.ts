@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { shownUrl } from '../../lib/shown-url.ts';
 import type { Config, Peer } from './config.ts';
 import type { GivenValue } from './given-values.ts';
 import type { Option } from './option-kinds.ts';
@@ -18,11 +19,11 @@ export function givenSettings(
   options: readonly Option[],
   values: ReadonlyMap<string, GivenValue>,
 ): readonly UsedSetting[] {
-  return options.flatMap(({ path, isSecret }): UsedSetting[] => {
+  return options.flatMap(({ path, isSecret, isUrl }): UsedSetting[] => {
     const { value, origin } = values.get(path)!;
     if (origin === 'default' && !MAIN.includes(path)) return [];
     const text = typeof value === 'object' ? JSON.stringify(value) : String(value);
-    return [{ path, value: isSecret ? '(not shown)' : text, origin }];
+    return [{ path, value: isSecret ? '(not shown)' : isUrl ? shownUrl(text) : text, origin }];
   });
 }
 

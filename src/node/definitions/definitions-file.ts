@@ -10,6 +10,7 @@ import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { Config } from '../config/config.ts';
 import { type Environment, withoutLineBreak } from '../config/environment.ts';
 import { parseJsonInput } from '../config/json-input.ts';
+import { readVariableFile } from '../config/secret-files.ts';
 import { readTextFile } from '../config/text-input.ts';
 
 type Document = Readonly<Record<string, unknown>>;
@@ -68,7 +69,9 @@ export function readDefinitionsFile(
   for (const [name, variable] of Object.entries(passwordVariables)) {
     const entries = users.filter(user => user.name === name);
     if (entries.length === 0) return refused(`${path} has no user '${name}', whom "passwordVariables" names`);
-    const password = withoutLineBreak(environment[variable] ?? '');
+    const inFile = readVariableFile(variable, environment);
+    if (!inFile.ok) return refused(`${path} needs the password of user '${name}': ${inFile.error}`);
+    const password = withoutLineBreak(inFile.value ?? environment[variable] ?? '');
     if (password === '') return refused(`${path} needs the password of user '${name}' in the variable ${variable}`);
     for (const entry of entries) {
       delete entry.password_hash;

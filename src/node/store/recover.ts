@@ -18,6 +18,7 @@ import { parseFileName } from '../../storage/journal/journal-work.ts';
 import type { Config } from '../config/config.ts';
 import type { RootLogger } from '../log/logging.ts';
 import { DiskStore, journalRefusal } from './disk-store.ts';
+import { keepNewFilesPrivate } from './private-directory.ts';
 import { type DirectoryUser, readStoredFormation } from './stored-formation.ts';
 import { UnchangedStore } from './unchanged-store.ts';
 
@@ -109,6 +110,7 @@ async function openAndWork<Report extends object>(
     };
   });
   const deps = { clock, logger, failed: diskFailed };
+  if (isForReal) keepNewFilesPrivate();
   const opening = isForReal
     ? DiskStore.open(
         {

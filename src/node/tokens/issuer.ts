@@ -3,6 +3,7 @@ import { isRecord, textOf } from '../../broker/access/tokens/claims.ts';
 import { displayText, isSameIssuer } from '../../broker/access/tokens/token.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { shownUrl } from '../../lib/shown-url.ts';
 import { agentFor } from '../../services/dial/dial.ts';
 import { mayBeAsked, type OAuthConfig } from '../config/login-options.ts';
 import { KeyRing } from './key-ring.ts';
@@ -125,14 +126,14 @@ interface RequestOptions {
 
 /** Returns a JSON document of the issuer. Throws an error with the reason if that fails. Redirects are not followed. */
 async function askIssuer(url: string, { clock, timeoutMs, authorityFile }: RequestOptions): Promise<unknown> {
-  if (!mayBeAsked(url)) throw new Error(`${url} is not an https address`);
+  if (!mayBeAsked(url)) throw new Error(`${shownUrl(url)} is not an https address`);
   const ended = new AbortController();
   const cancel = clock.after(timeoutMs, () => ended.abort());
   try {
     return JSON.parse(await textAt(url, agentFor(url, authorityFile, timeoutMs), ended.signal));
   } catch (error) {
     const reason = ended.signal.aborted ? `no answer within ${timeoutMs / 1_000} s` : (error as Error).message;
-    throw new Error(`${url}: ${reason}`);
+    throw new Error(`${shownUrl(url)}: ${reason}`);
   } finally {
     cancel();
   }

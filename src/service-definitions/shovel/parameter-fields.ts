@@ -213,6 +213,15 @@ const withoutLogin = (uri: string): string =>
     .replace(/\?.*$/s, '')
     .replace(/^(\s*https?:\/*[^/]*).*$/is, '$1');
 
+/** Returns the definition of a shovel or an upstream without the logins in its URIs and headers. */
+export function withoutCredentials(definition: JsonValue): JsonValue {
+  if (!isJsonObject(definition)) return withoutLogins(definition);
+  const fields = Object.entries(definition);
+  return Object.fromEntries(
+    fields.map(([name, value]) => [name, /(^|-)uri$|^dest-headers$/.test(name) ? withoutSecrets(name, value) : value]),
+  );
+}
+
 /** A field that is not known may be a misspelt `dest-headers`. */
 const withoutSecrets = (field: string, value: JsonValue): JsonValue =>
   /headers/i.test(field) || (/header/i.test(field) && isJsonObject(value)) ? '...' : withoutLogins(value);

@@ -2,6 +2,7 @@ import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, renameSync
 import { dirname, join } from 'node:path';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { PRIVATE_DIRECTORY } from '../files/data-directory.ts';
 import { syncDirectory, writeDurably } from '../files/durable-file.ts';
 import { checkReadable, withFile } from '../files/read-bytes.ts';
 import { ALL_CHECKPOINTS } from './keyspace.ts';
@@ -55,7 +56,7 @@ export async function openLevel(
   { whyKept, ...deps }: OpenLevelDependencies,
 ): Promise<OpenedLevel> {
   const { directory } = options;
-  mkdirSync(directory, { recursive: true });
+  mkdirSync(directory, { recursive: true, mode: PRIVATE_DIRECTORY });
   const open = (): Promise<LevelStore> =>
     LevelStore.open(options, {
       ...deps,
@@ -71,7 +72,7 @@ export async function openLevel(
   for (let number = 2; options.mendsTables && existsSync(aside); number++) aside = `${setAsideOf(directory)}.${number}`;
   rmSync(aside, { recursive: true, force: true });
   renameSync(directory, aside);
-  mkdirSync(directory);
+  mkdirSync(directory, { mode: PRIVATE_DIRECTORY });
   syncDirectory(dirname(directory));
   const sentence = `the key-value store could not be read and was set aside as ${aside}; this node gets its data again from the other nodes: ${opened.error}`;
   return { store: await open(), setAside: sentence, mended };

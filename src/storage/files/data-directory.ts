@@ -10,6 +10,9 @@ const FORMATION_FILE = 'formation';
 /** The reason why no node may use the directory again. */
 const SUPERSEDED_FILE = 'superseded';
 
+/** The mode of new directories. */
+export const PRIVATE_DIRECTORY = 0o700;
+
 export const journalOf = (path: string): string => join(path, 'journal');
 export const levelOf = (path: string): string => join(path, 'level');
 export const lockOf = (path: string): string => join(path, 'lock');
@@ -46,7 +49,7 @@ export class DataDirectory {
    */
   static open(path: string, id?: string): DataDirectory {
     const stored = DataDirectory.read(path);
-    if (stored.formation === undefined) mkdirSync(journalOf(path), { recursive: true });
+    if (stored.formation === undefined) mkdirSync(journalOf(path), { recursive: true, mode: PRIVATE_DIRECTORY });
     const former = id ?? keptId(path, stored);
     const present = former ?? randomBytes(16).toString('hex');
     if (present !== stored.id) writeDurably(path, ID_FILE, Buffer.from(present));

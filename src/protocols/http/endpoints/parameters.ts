@@ -33,6 +33,9 @@ const parameterJson = ({ vhost, component, name, value }: Parameter) => ({
   value: parseJson(value) ?? null,
 });
 
+const shownJson = (call: Call, parameter: Parameter) =>
+  parameterJson(call.management.parameters.shownTo(parameter, setterOf(call)));
+
 /** RabbitMQ keeps limits of vhosts as parameters with this name; here they are separate records. */
 const LIMITS_NAME = 'limits';
 
@@ -60,7 +63,7 @@ function vhostParameters(call: Call, component: string | undefined): readonly Vh
 const listParameters = action('policymaker', (call: Call) =>
   answerList(call, {
     items: vhostParameters(call, call.path.component),
-    rowOf: parameterJson,
+    rowOf: parameter => shownJson(call, parameter),
     nameOf: ({ name }) => name,
     compare: compareNames,
   }),
@@ -164,7 +167,7 @@ const clearParameter = action('policymaker', async (call: Call) => {
 });
 
 const oneParameter = {
-  GET: action('policymaker', async (call: Call) => ok(parameterJson(await findParameter(call)))),
+  GET: action('policymaker', async (call: Call) => ok(shownJson(call, await findParameter(call)))),
   PUT: setParameter,
   DELETE: clearParameter,
 };

@@ -1,3 +1,4 @@
+import { attempt } from '../../../lib/attempt.ts';
 import type { Endpoints } from './endpoint.ts';
 import { badRequest } from './refusal.ts';
 
@@ -54,4 +55,11 @@ function decoded(part: string): string {
   } catch {
     throw badRequest('the path is malformed');
   }
+}
+
+/** Cuts a path after the word of the one route that has a password in its path. Routes are found by their decoded words. */
+export function withoutPassword(path: string): string {
+  const parts = path.split('/');
+  const at = parts.findIndex(part => attempt(() => decodeURIComponent(part)) === 'hash_password');
+  return at < 0 ? path : [...parts.slice(0, at + 1), '...'].join('/');
 }

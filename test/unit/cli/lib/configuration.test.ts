@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -256,5 +256,43 @@ describe('a configuration file that means something else', () => {
     expect(configWarnings(minutes, config(minutes))).toEqual([
       '"audit.keep" is 6 minutes; months are written with a capital M, such as 6M',
     ]);
+  });
+});
+
+describe('secrets', () => {
+  it('come from the files that variables name, as from the variables', () => {
+    const environment = {
+      WARREN_SECRET_FILE: file('secret', 'sixteen characters\n'),
+      WARREN_DEFAULT_USER_FILE: file('user', '\ufeffadmin\r\n'),
+      WARREN_DEFAULT_PASSWORD: 'x',
+      WARREN_TLS_KEY_PASSWORD_FILE: file('key', Buffer.from('\ufeffStraße\r\n', 'utf16le')),
+    };
+    expect(readConfig(undefined, environment)).toMatchObject({
+      value: { secret: 'sixteen characters\n', defaultUser: 'admin', tls: { keyPassword: 'Straße' } },
+    });
+    expect(read(undefined, { ...environment, WARREN_SECRET: 'x' })).toMatch(/exclude each other$/);
+    expect(read(undefined, { WARREN_SECRET_FILE: file('empty', '\n') })).toMatch(/^WARREN_SECRET_FILE .* is empty$/);
+    expect(read(undefined, { WARREN_SECRET_FILE: directory })).toMatch(/^WARREN_SECRET_FILE .* cannot be read/);
+  });
+
+  it.each([
+    { WARREN_TRACING_ENDPOINT: 'user:hidden@collector' },
+    { WARREN_TRACING_ENDPOINT: 'grpc://user:hidden?/hidden@collector' },
+    { WARREN_AUTH_ORDER: 'ldap', WARREN_LDAP_SERVERS: 'ldap://user:hidden@directory' },
+    { WARREN_AUTH_ORDER: 'oauth2', WARREN_OAUTH2_RESOURCE_SERVER_ID: 'w', WARREN_OAUTH2_ISSUER: 'http://i/?a=@hidden' },
+  ])('are left out of the refusal of %o', environment => {
+    expect(read(undefined, environment)).toMatch(/^(?!.*hidden).*it must/);
+  });
+
+  it('in a data directory that other users can read lead to a warning with the remedy', () => {
+    const dataDir = join(directory, 'earlier');
+    mkdirSync(join(dataDir, 'level'), { recursive: true });
+    const warningsWith = (mode: number): readonly string[] => {
+      for (const path of [dataDir, join(dataDir, 'level')]) chmodSync(path, mode);
+      const result = readConfig(undefined, { WARREN_DATA_DIR: dataDir });
+      return result.ok ? configWarnings(undefined, result.value, {}) : [result.error];
+    };
+    const warned = [expect.stringContaining(`run chmod -R go= ${dataDir}`)];
+    expect([0o755, 0o750, 0o700].map(warningsWith)).toEqual([warned, warned, []]);
   });
 });

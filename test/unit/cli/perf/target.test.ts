@@ -14,3 +14,13 @@ it.each([
 it.each(['ampq://u:secret@a', 'amqp://u:secret/+=@a'])('refuses %s, and hides the password', url => {
   expect(urlsOf([url])).toEqual({ ok: false, error: expect.not.stringContaining('secret') });
 });
+
+it('gives a user without a password that of the environment', () => {
+  const urls = urlsOf(['grpc://admin@a:1', 'b', 'grpc://other:own@c', 'grpc://d'], '100%@/');
+  expect(urls.ok && urls.value.map(({ password }) => decodeURIComponent(password))).toEqual([
+    '100%@/',
+    '100%@/',
+    'own',
+    '',
+  ]);
+});
