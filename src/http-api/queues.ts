@@ -148,6 +148,8 @@ export type LeaseRow = {
   readonly released: boolean;
   /** The time until the messages return to the queue, unless the lease is renewed. */
   readonly left_ms: number;
+  /** The number of all leases. If it is above the number of rows, the list is cut. */
+  readonly total: number;
 };
 
 export type ReleaseRow = {

@@ -6,13 +6,13 @@ import type { BodyReference } from '../../queue/commands/effects.ts';
 import type { Received } from './ask-leader.ts';
 import { PAGE_MAX, readBlocks } from './message-blocks.ts';
 
-/** Further leases of a queue are not listed. */
+/** Further leases of a queue are only counted. */
 const LEASES_MAX = 500;
 
 /** Lists the leases of a queue. They share one page of messages, of which the ids are read. */
 export async function leaseRows(leader: ShardLeaderRole, { queue, id }: Received<'leases'>): Promise<LeaseRow[]> {
-  const all = leader.machine.browser.leases(queue);
-  const leases = all.filter(lease => id === undefined || lease.id === id).slice(0, LEASES_MAX);
+  const all = leader.machine.browser.leases(queue).filter(lease => id === undefined || lease.id === id);
+  const leases = all.slice(0, LEASES_MAX);
   const share = Math.ceil(PAGE_MAX.countMax / leases.length);
   const shown = leases.map(lease => ({ ...lease, bodies: firstOf(lease.bodies, share) }));
   const rows: LeaseRow[] = [];
@@ -24,7 +24,7 @@ export async function leaseRows(leader: ShardLeaderRole, { queue, id }: Received
       const jobId = block && trackedIdOf(decodeMessageBlock(block).properties);
       if (jobId !== undefined) jobIds.push(jobId);
     }
-    rows.push({ ...lease, jobIds, leftMs: Math.max(0, Math.round(untilMs - leader.timeMs)) });
+    rows.push({ ...lease, jobIds, total: all.length, leftMs: Math.max(0, Math.round(untilMs - leader.timeMs)) });
   }
   return rows;
 }

@@ -32,6 +32,8 @@ export const QUEUE_LEASES_COMMAND: Command = listCommand<LeaseRow>({
       if ((await list()).length === 0) throw new AdminError(`queue '${name}' has no lease ${lease}`);
       await client.api('DELETE', `${path}/${at(':lease', lease)}`);
     }
-    yield { rows: await list() };
+    const rows = await list();
+    const total = rows[0]?.total ?? 0;
+    yield total > rows.length ? { rows, remark: `only ${rows.length} of ${total} leases are listed` } : { rows };
   },
 });

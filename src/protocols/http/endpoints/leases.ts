@@ -15,13 +15,14 @@ const listLeases = action('management', async (call: Call) => {
   const { lease } = call.query;
   const rows = await call.management.leases(shownQueue(call), lease === undefined ? undefined : leaseId(lease));
   return ok(
-    orRefuse(rows).map(({ id, worker, messages, jobIds, isReleased, leftMs }) => ({
+    orRefuse(rows).map(({ id, worker, messages, jobIds, isReleased, leftMs, total }) => ({
       lease: id,
       worker,
       messages,
       job_ids: jobIds,
       released: isReleased,
       left_ms: leftMs,
+      total,
     })),
   );
 });

@@ -9,6 +9,7 @@ import {
   NO_IDENTITY,
   type Permission,
 } from '../../../../src/broker/port/identity.ts';
+import { NO_EVENTS } from '../../../../src/broker/port/no-events.ts';
 import { succeeded } from '../../../../src/lib/result.ts';
 import { Passes } from '../../../harness/broker/passes.ts';
 import { begin, Client, clock, countOf, gateway, service } from '../../../harness/broker/session-client.ts';
@@ -173,6 +174,13 @@ it.each([
   await leaver.flush();
   expect(leaver.taken).toMatchObject(['in flight', 'later'].map(body => ({ body, redelivered: false })));
   expect([leaver.cancelled, leaver.closedReason]).toEqual([[], undefined]);
+});
+
+it('admits the renewal of a lease to a node with its maximum of connections', async () => {
+  const { identity } = (await Promise.all(Array.from({ length: 10 }, () => Client.connect())))[0]!;
+  const request = { identity, vhost: '/', protocol: 'gRPC', peerAddress: '', clientName: undefined };
+  const answers = [false, true].map(isRenewal => service.connect({ ...request, isRenewal }, NO_EVENTS));
+  expect((await Promise.all(answers)).map(({ ok }) => ok)).toEqual([false, true]);
 });
 
 it('leaves no consumer behind whose user loses the permission while its queue moves', async () => {

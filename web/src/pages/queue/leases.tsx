@@ -28,6 +28,7 @@ export function Leases({ vhost, name, mayChange }: LeasesProps) {
   const { data = [], reload } = usePolled(path);
   const [chosen, setChosen] = useState<LeaseRow | undefined>();
   if (data.length === 0 && chosen === undefined) return null;
+  const total = data[0]?.total ?? 0;
   const button: Column<LeaseRow> = {
     title: '',
     width: 120,
@@ -48,6 +49,7 @@ export function Leases({ vhost, name, mayChange }: LeasesProps) {
         heightMax={HEIGHT_MAX}
         empty={<p>No job is leased.</p>}
       />
+      {total > data.length && <p class="note">{`Only ${data.length} of ${total} leases are listed.`}</p>}
       {chosen !== undefined && (
         <FormDialog
           title={`Take ${plural(chosen.messages, 'job')} from ${chosen.worker}?`}
