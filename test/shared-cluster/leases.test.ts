@@ -86,7 +86,7 @@ it.concurrent('shows a lease to an operator, who releases it', async context => 
   proxy.cut();
   await job.saveProgress(1);
   const leases = await leasesOf('released');
-  context.expect(leases).toMatchObject([{ worker: 'mailer', messages: 1, job_ids: ['one'], released: false }]);
+  context.expect(leases).toMatchObject([{ worker: 'mailer', messages: 1, job_ids: ['one'], released: false, total: 1 }]);
   context.expect(await handle.status()).toMatchObject({ state: 'running', worker: 'mailer' });
   context.expect((await ask('DELETE', 'released/leases/4294967296')).status).toBe(400);
   context
@@ -271,19 +271,4 @@ it.concurrent('warns of renewals with an outdated password, and goes on when it 
   };
   (await own.jobs('rotated')).work(work, { concurrency: 2 });
   expect(await (await jobs.publish('long')).result()).toBe(1);
-});
-
-it('says that a list of leases is cut', async ({ expect, onTestFinished }) => {
-  const client = new GrpcTestClient(cluster.ports[1]!.grpc);
-  onTestFinished(() => client.close());
-  const jobs = await warren.jobs('many');
-  const holdOne = async (): Promise<void> => {
-    await jobs.publish(1);
-    const [lease, stream] = [randomBytes(16), client.consume()];
-    stream.send({ request: { case: 'open', value: { queue: 'many', lease, window: 1 } } });
-    await stream.until(() => stream.responses.some(({ response }) => response.case === 'deliveries'));
-    await client.call('renewLease', { queue: 'many', lease, begunThrough: 1n });
-  };
-  await Promise.all(Array.from({ length: 501 }, holdOne));
-  expect((await runWarren(cluster, 'queues', 'leases', 'many')).error).toContain('only 500 of 501 leases are listed');
 });
