@@ -1,7 +1,9 @@
 # syntax=docker/dockerfile:1
 # One node of Warren: docker build -t warren:0.8.0 .
 # Node.js 24 gets security fixes until April 2028. The image has glibc: the key-value store has no build for musl on ARM.
-FROM node:24.21.0-bookworm-slim AS build
+# To pin the base, give it with its digest: --build-arg BASE=node@sha256:DIGEST
+ARG BASE=node:24.21.0-bookworm-slim
+FROM $BASE AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -10,7 +12,7 @@ COPY src src
 COPY web web
 RUN npm run build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
 
-FROM node:24.21.0-bookworm-slim AS program
+FROM $BASE AS program
 ENV NODE_ENV=production
 WORKDIR /opt/warren
 COPY --from=build /build/node_modules node_modules

@@ -52,20 +52,19 @@ spec:
                 - { name: WARREN_ADDRESS, value: "warren:7672" }
                 - name: WARREN_SECRET
                   valueFrom:
-                    secretKeyRef: { name: warren, key: secret }
-                # The first user of a new cluster. Up to release 0.4.0, the command `warren` logs in as this user.
+                    secretKeyRef: { name: "warren", key: "secret" }
                 - name: WARREN_DEFAULT_USER
                   valueFrom:
-                    secretKeyRef: { name: warren, key: user }
+                    secretKeyRef: { name: "warren", key: "user" }
                 - name: WARREN_DEFAULT_PASSWORD
                   valueFrom:
-                    secretKeyRef: { name: warren, key: password }
+                    secretKeyRef: { name: "warren", key: "password" }
                 - name: WARREN_USER
                   valueFrom:
-                    secretKeyRef: { name: warren, key: user }
+                    secretKeyRef: { name: "warren", key: "user" }
                 - name: WARREN_PASSWORD
                   valueFrom:
-                    secretKeyRef: { name: warren, key: password }
+                    secretKeyRef: { name: "warren", key: "password" }
                 - { name: WARREN_TLS_CERTIFICATE_FILE, value: /etc/warren-tls/tls.crt }
                 - { name: WARREN_TLS_KEY_FILE, value: /etc/warren-tls/tls.key }
                 - { name: WARREN_TLS_AUTHORITY_FILE, value: /etc/warren-tls/ca.crt }

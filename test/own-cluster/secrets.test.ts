@@ -146,7 +146,7 @@ it('shows each secret only to those who could have set it', async () => {
   let printed = await warren('migrate', 'begin', '--from', ...broker);
   await eventually('the refusals in the audit trail', async () => (await warren('audit')).includes('hash'));
   const seen: Record<string, readonly string[]> = {};
-  for (const tag of TAGS) seen[tag] = plantedIn(await answersTo(tag)).sort();
+  await Promise.all(TAGS.map(async tag => (seen[tag] = plantedIn(await answersTo(tag)).sort())));
 
   printed += await warren('migrate', 'begin', '--to', ...broker);
   const back = await httpOf('policymaker').ask('GET', '/api/parameters/shovel/%2F/bridge-of-jobs');

@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
+import { NEWEST_VERSION } from '../../src/lib/versions.ts';
 import { Certificates } from '../harness/nodes/certificates.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { PROGRAM } from '../harness/nodes/warren-cluster.ts';
@@ -92,6 +93,28 @@ it('refuses a secret or a cluster name that the running nodes reject, and a rest
 
   await cluster.restart(0, { secondSecret: OTHER_SECRET });
   expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toBe('');
+}, 120_000);
+
+it('refuses an image that cannot open the data, and reads the secret from its file', async () => {
+  cluster = await RunningCluster.start(3);
+  const imageWith = (version: string): object => {
+    const bin = mkdtempSync(join(folder, 'image-'));
+    const script = `#!/bin/sh\n[ "$1" = version ] && echo ${version} || exec "${PROGRAM}" "$@"\n`;
+    writeFileSync(join(bin, 'warren'), script, { mode: 0o755 });
+    return { PATH: [bin, process.env.PATH].join(delimiter) };
+  };
+  for (const version of ['0.8.0', `${NEWEST_VERSION - 1}`])
+    expect(await refusalOf({}, imageWith(version))).toMatch(/^refused: A rollback to this image cannot work/);
+  expect(await refusalOf({}, imageWith(`${NEWEST_VERSION + 1}`))).toBe('');
+
+  const inFile = (secret: string): object => {
+    writeFileSync(join(folder, 'secret'), secret);
+    return { WARREN_SECRET: undefined, WARREN_SECRET_FILE: join(folder, 'secret') };
+  };
+  expect(await refusalOf({}, inFile(SECRET))).toBe('');
+  expect(await refusalOf({}, inFile(OTHER_SECRET))).toMatch(/^refused: .*it refuses this secret/);
+  const missing = { WARREN_SECRET: undefined, WARREN_SECRET_FILE: '/etc/warren-secrets/WARREN_SECRET/secret' };
+  expect(await refusalOf({}, missing)).toMatch(/^The secret does not exist yet/);
 }, 120_000);
 
 it('takes a pod with an outdated address for ready while its node is linked', async () => {

@@ -18,7 +18,7 @@ import { eventually, nowMs } from '../harness/waiting.ts';
  *   npm run long -- kubernetes [--install] [--running] [PART ...]
  *
  * `--install` fetches Kubernetes, Helm and buildah first. `--running` uses the cluster and the images of `test/harness/kubernetes/kube.sh up`,
- * and leaves it running. The parts are `first`, `jobs`, `limits`, `install`, `operate`, `secure`, `rotate`, `released`, `compose`, `standby` and `kustomize`.
+ * and leaves it running. The parts are `first`, `company`, `jobs`, `limits`, `install`, `operate`, `secure`, `rotate`, `released`, `compose`, `standby` and `kustomize`.
  */
 const { values, positionals } = parseArgs({
   options: { install: { type: 'boolean', default: false }, running: { type: 'boolean', default: false } },
@@ -27,6 +27,8 @@ const { values, positionals } = parseArgs({
 const { apply, kube, podsOf, ready, sh, until, WORK } = cluster;
 const REPOSITORY = 'registry.example.com/warren';
 const HELM_UPGRADE = 'helm upgrade warren deploy/helm/warren --namespace warren --reset-then-reuse-values';
+const RESTRICTED_NAMESPACE =
+  'kubectl create namespace warren; kubectl label namespace warren pod-security.kubernetes.io/enforce=restricted';
 const MANUAL = 'docs/operate/kubernetes.md';
 const samples = samplesIn('sh', 'yaml');
 const criteria: Criterion[] = [];
@@ -566,11 +568,68 @@ async function moveBack(pod: string): Promise<void> {
   );
 }
 
+/** Steps 3 and 4, and step 5 up to the crash. The drill goes on. */
+async function runJobAndCrash(): Promise<void> {
+  // The files of the image stand for a checkout after `npm ci`.
+  const jobs = await sh(`mkdir -p ~/laptop; cd ~/laptop; PATH=${dirname(process.execPath)}:$PATH
+    kubectl -n warren exec warren-0 -c warren -- tar -cC /opt/warren package.json dist node_modules | tar -x
+    trap 'kill $!' EXIT
+    ${['3. Add a user', '4. Run a job', '4. Run a job 2', '4. Run a job 3', 'The administrator and other clients'].map(heading => printed(heading)).join('\n')}
+    curl -sS http://localhost:15672/`);
+  check(
+    'the job runs from a pod and from a laptop',
+    jobs.match(/^sent to ada@example.com in attempt 2$/gm)?.length === 2,
+  );
+  check('the first message arrives, and the web UI opens', /Hello![\s\S]*<html/.test(jobs));
+
+  progress(await sh(printed('5. Test a failover')));
+  await sh(printed('5. Test a failover 2'));
+  check('the node was killed', /Exit Code: +137/.test(await sh('kubectl -n warren describe pod warren-1')));
+}
+
+/** The five steps with a certificate from an issuing authority that signs only full names, and with secrets as files. Then a late rollback. */
+async function company(): Promise<void> {
+  const root = newAuthority('root');
+  const issuing = new ThrowAwayAuthority('issuing', anHourAgo(), 365, root);
+  const service = 'warren.warren.svc.cluster.local';
+  const hosts = [service, '*.warren-nodes.warren.svc.cluster.local'];
+  const { certificate, key } = issuing.issue({ subject: { CN: 'broker' }, hosts, fromMs: anHourAgo(), days: 90 });
+  const files = { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': issuing.certificate + root.certificate };
+  for (const [name, text] of Object.entries({ ...files, 'issuing.crt': issuing.certificate }))
+    writeFileSync(join(WORK, name), text);
+  const [createSecret] = printed('In Kubernetes 2', 'docs/operate/security.md').split('\n');
+  const given =
+    'tls.enabled=true,tls.existingSecret=company,tls.nodes=required,secretFiles=true,commonLabels.team=payments,config.mqttAnonymousPassword=of-mqtt';
+  await sh(`${RESTRICTED_NAMESPACE}\n${createSecret}\n${printed('2. Install with Helm').replace('\n', ` --set ${given}\n`)}`);
+  await runJobAndCrash();
+  check('the drill passes with TLS between the nodes', /The drill has passed/.test(await sh(printed('5. Test a failover 3'))));
+
+  const options = `--address tls://127.0.0.1:7671 --authority /etc/warren-tls/ca.crt --server-name ${service}`;
+  check('the command line expects the name of the Service', (await warren(`users list ${options}`)).includes('mailer'));
+  const objects = 'statefulsets,pods,services,configmaps,persistentvolumeclaims,serviceaccounts,roles,secrets';
+  const unlabelled = await sh(`kubectl -n warren get ${objects} -l '!team' -o name`);
+  check('all objects of the chart have the label', !/\/(data-)?warren/.test(unlabelled));
+  const open = await sh('kubectl -n warren get statefulsets,pods,configmaps -o yaml');
+  check('no variable comes from a Secret, and no password is open', !/secretKeyRef|of-mqtt/.test(open));
+
+  const identities = (): Promise<string> =>
+    sh(`kubectl -n warren get pods -l app.kubernetes.io/name=warren -o jsonpath='{..uid}{..deletionTimestamp}'`);
+  const before = await identities();
+  check('the check passes with secrets as files', (await refusalOf(HELM_UPGRADE)) === '');
+  const rootless = createSecret!.replace('company', 'rootless').replace('ca.crt', 'ca.crt=issuing.crt');
+  const missing = await refusalOf(`${rootless}\n${HELM_UPGRADE} --set tls.existingSecret=rootless`);
+  check('a missing root is called that', missing.includes('root certificate of its chain is missing'));
+  const late = await refusalOf(`${HELM_UPGRADE} --set tls.existingSecret=company,image.tag=${RELEASE}`);
+  check(`a late rollback to ${RELEASE} is refused`, late.includes('A rollback to this image cannot work'));
+  check('the refusals have deleted no pod', (await identities()) === before);
+  await clearAway();
+}
+
 /** The five steps, after a first try with a mistyped image. `buildImages` stands for the first step. */
 async function first(): Promise<void> {
   const [installation, ...tests] = printed('2. Install with Helm').split('\n');
   const [correction, remedy, wait] = printed('2. Install with Helm 2').split('\n');
-  await sh(installation!.replace(REPOSITORY, `${REPOSITORY}n`));
+  await sh(`${RESTRICTED_NAMESPACE}\n${installation!.replace(REPOSITORY, `${REPOSITORY}n`)}`);
   await until('the pull to fail', async () => /ImagePull/.test(await sh('kubectl -n warren get pods')));
   const output = await sh(`${correction} 2>&1`);
   const command = remedy!.replace(' -n warren', '');
@@ -584,22 +643,7 @@ async function first(): Promise<void> {
   );
   await sh([remedy, wait, ...tests].join('\n'));
 
-  // The files of the image stand for a checkout after `npm ci`.
-  const jobs = await sh(`mkdir -p ~/laptop; cd ~/laptop; PATH=${dirname(process.execPath)}:$PATH
-    kubectl -n warren exec warren-0 -c warren -- tar -cC /opt/warren package.json dist node_modules | tar -x
-    trap 'kill $!' EXIT
-    ${['3. Add a user', '4. Run a job', '4. Run a job 2', '4. Run a job 3', 'The administrator and other clients'].map(heading => printed(heading)).join('\n')}
-    curl -sS http://localhost:15672/`);
-  check(
-    'the job runs from a pod and from a laptop',
-    jobs.match(/^sent to ada@example.com in attempt 2$/gm)?.length === 2,
-  );
-  check('the first message arrives, and the web UI opens', /Hello![\s\S]*<html/.test(jobs));
-
-  await sh('kubectl label namespace warren pod-security.kubernetes.io/enforce=restricted');
-  progress(await sh(printed('5. Test a failover')));
-  await sh(printed('5. Test a failover 2'));
-  check('the node was killed', /Exit Code: +137/.test(await sh('kubectl -n warren describe pod warren-1')));
+  await runJobAndCrash();
   check(
     'the crashed node has not handed over',
     !(await sh('kubectl -n warren logs warren-1 -c warren --previous')).includes('"stopping"'),
@@ -686,6 +730,7 @@ async function limits(): Promise<void> {
 
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   first,
+  company,
   jobs,
   limits,
   secure,

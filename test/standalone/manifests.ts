@@ -15,6 +15,7 @@ import { manifestsIn, render, renderWith } from '../harness/kubernetes/render.ts
 import type { Manifest } from '../harness/kubernetes/schemas.ts';
 import { type Criterion, fact, runAcceptance } from '../harness/load/acceptance.ts';
 import { PREVIOUS_RELEASE, RELEASE_0_5_0 } from '../harness/nodes/builds.ts';
+import { plantedIn, plantedSettings } from '../harness/nodes/planted-secrets.ts';
 
 /**
  * The Helm chart and the overlays of `deploy/k8s`, against the API server of Kubernetes with the Pod Security level `restricted`. It builds
@@ -312,6 +313,36 @@ function* ordinaryValues(): Generator<Criterion> {
   );
 }
 
+/** The chart's part of `own-cluster/secrets.test.ts`, and the other demands of a security review. */
+function* review(): Generator<Criterion> {
+  const settings = plantedSettings('127.0.0.1:1');
+  const nested = (path: string, value: unknown) => path.split('.').reduceRight((inner, key) => ({ [key]: inner }), value);
+  const all = { ...VALUES.production, definitions: { users: [{ name: 'shop' }] }, passwords: { shop: {} } };
+  const openIn = (given: object): string[] =>
+    plantedIn(JSON.stringify(chartWith({ ...all, ...given }).filter(({ kind }) => kind !== 'Secret')));
+  const sections = Object.assign({}, ...Object.entries(settings).map(([path, value]) => nested(path, value)));
+  yield without('only Secrets have the secrets of the settings', ...[settings, sections].flatMap(config => openIn({ config })));
+
+  const { data } = chartWith({ config: settings }).find(({ kind }) => kind === 'Secret') as unknown as { data: object };
+  const variables = Object.entries(data).map(([name, value]) => [name, atob(value)]);
+  // The chart's own Secret takes precedence over these two.
+  const moved = Object.keys(settings).filter(path => !['secret', 'defaultPassword'].includes(path));
+  const [fromSecret, fromFile] = [parseConfig({}, Object.fromEntries(variables), moved), parseConfig(settings, {}, moved)].map(
+    read => read.ok && { ...read.value, settings: [] },
+  );
+  yield fact('the nodes get the same settings from the Secret', fromFile !== false && isDeepStrictEqual(fromSecret, fromFile));
+
+  const strict = chartWith({ ...all, config: settings, secretFiles: true, commonLabels: { team: 'payments' } });
+  yield fact('with secretFiles, no variable comes from a Secret', !JSON.stringify(strict).includes('secretKeyRef'));
+  const unlabelled: string[] = [];
+  JSON.stringify(strict, (key, value) => {
+    if (key === 'metadata' && value.labels?.team !== 'payments') unlabelled.push(JSON.stringify(value));
+    return value;
+  });
+  yield without('all objects and templates get commonLabels', ...unlabelled);
+  yield without('the API server accepts secretFiles and commonLabels', refusalOf(strict), ...danglingReferences(strict));
+}
+
 function* installations(): Generator<Criterion> {
   const level = (mode: string): string => `pod-security.kubernetes.io/${mode}=restricted`;
   execFileSync('kubectl', ['create', 'namespace', 'warren']);
@@ -358,6 +389,8 @@ function keepsReplacedVariable(commit: string): Criterion {
 function* upgrades(): Generator<Criterion> {
   const release = `warren ${CHART} --namespace warren --set replicas=`;
   yield without('helm install', failureOf(`helm install ${release}5`));
+  const labelled = `helm upgrade ${release}5,commonLabels.team=payments --no-hooks`;
+  yield without('commonLabels can be added to an installation', failureOf(labelled));
   yield without('helm uninstall', failureOf('helm uninstall warren --namespace warren'));
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
   const items = [0, 1, 2, 3, 4].map(n => ({
@@ -404,5 +437,5 @@ function* upgrades(): Generator<Criterion> {
 
 await runAcceptance('The chart and the overlays', async () => {
   useChartTools(['helm', 'etcd', 'kube-apiserver', 'kubectl', 'shellcheck'], values);
-  return [...sources(), ...ordinaryValues(), ...(await withApiServer(async () => [...installations(), ...upgrades()]))];
+  return [...sources(), ...ordinaryValues(), ...(await withApiServer(async () => [...installations(), ...review(), ...upgrades()]))];
 });

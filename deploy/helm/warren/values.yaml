@@ -31,10 +31,13 @@ storage:
 existingSecret: ""
 # A secret whose key `secret` the nodes accept, too. To change the secret, name the new one here, and in a second upgrade move it to existingSecret.
 secondSecret: ""
+# Containers get all secrets and passwords as files instead of environment variables. It needs an image of 1.0 or later.
+secretFiles: false
 
 # Settings of each node, as `warren help configuration` lists them. A change restarts the nodes one after the other.
 # The secret, the first user, the name and zone of a node, and `tls` below take precedence.
 # Do not change port numbers: the services and probes use the default ones, and the probes need the port for metrics.
+# Passwords, tracing.headers and URLs with a login are moved into a Secret. To keep a password out of your values, too, set its variable in `env`.
 config: {}
 # The time after which Kubernetes kills a pod that stops. It also limits config.stopTimeoutMs, for which the chart's default is 30s.
 # Default: ten minutes, in which the cluster may still need the node, and stopTimeoutMs.
@@ -73,8 +76,9 @@ stream:
 # TLS ports in addition to the plain ones, and TLS between nodes.
 tls:
   enabled: false
-  # A secret with the keys tls.crt, tls.key and ca.crt; the last is optional if `nodes` is off. Default: cert-manager creates and renews the certificates.
-  # For TLS between nodes, the certificate must be for servers and clients, and contain the name of each pod, such as warren-0.warren-nodes.
+  # A secret with the keys tls.crt, tls.key and ca.crt; the last has the authorities up to the root, and is optional if `nodes` is off. Default: cert-manager creates and renews the certificates.
+  # For TLS between nodes, the certificate must be for servers and clients, and contain the name of each pod:
+  # warren-0.warren-nodes, its full name warren-0.warren-nodes.NAMESPACE.svc.cluster.local, or a wildcard for that.
   # Otherwise set `nodes` to off.
   existingSecret: ""
   # Further names of the service for the certificate from cert-manager.
@@ -103,6 +107,9 @@ scheduling:
   nodeAffinity: {}
   tolerations: []
   priorityClassName: ""
+
+# For all objects of the chart, including pods and the Secrets that pods and cert-manager create. Volume claims get those of the installation.
+commonLabels: {}
 
 # For all pods: the nodes, the backup, the test, and the check before an upgrade.
 podAnnotations: {}

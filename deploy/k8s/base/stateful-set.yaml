@@ -16,7 +16,6 @@ spec:
         app.kubernetes.io/name: warren
     spec:
       serviceAccountName: warren
-      # The preStop hook's wait and pause, the node's stopTimeoutMs, and some seconds more.
       terminationGracePeriodSeconds: 652
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -98,20 +97,19 @@ spec:
               value: $(WARREN_NODE_NAME).warren-nodes:25672
             - name: WARREN_SECRET
               valueFrom:
-                secretKeyRef: { name: warren, key: secret }
-            # The first user of a new cluster. Up to release 0.4.0, the command `warren` logs in as this user.
+                secretKeyRef: { name: "warren", key: "secret" }
             - name: WARREN_DEFAULT_USER
               valueFrom:
-                secretKeyRef: { name: warren, key: user }
+                secretKeyRef: { name: "warren", key: "user" }
             - name: WARREN_DEFAULT_PASSWORD
               valueFrom:
-                secretKeyRef: { name: warren, key: password }
+                secretKeyRef: { name: "warren", key: "password" }
             - name: WARREN_USER
               valueFrom:
-                secretKeyRef: { name: warren, key: user }
+                secretKeyRef: { name: "warren", key: "user" }
             - name: WARREN_PASSWORD
               valueFrom:
-                secretKeyRef: { name: warren, key: password }
+                secretKeyRef: { name: "warren", key: "password" }
           ports:
             - { name: amqp, containerPort: 5672 }
             - { name: grpc, containerPort: 7672 }

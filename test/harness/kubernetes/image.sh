@@ -5,7 +5,7 @@ set -euo pipefail
 [ -n "${IS_APART:-}" ] || IS_APART=1 exec unshare --mount --pid --uts --ipc --fork --mount-proc "$0" "$@"
 checkout=$(realpath "$1")
 H=${KUBE_HOME:-/var/tmp/warren-kube}
-base=$(awk '$1 == "FROM" { print $2; exit }' "$checkout/Dockerfile")
+base=$(grep -om1 'node:[0-9][^ ]*' "$checkout/Dockerfile")
 buildah() { command buildah --root "$H/build/store" --runroot "$H/build/run" --storage-driver overlay "$@"; }
 mkdir -p "$H/images" "$H/build"
 

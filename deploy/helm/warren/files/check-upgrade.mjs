@@ -12,6 +12,12 @@ import { connect as connectTls, createSecureContext } from 'node:tls';
 const upgrade = JSON.parse(process.env.UPGRADE);
 const { name, replicas, checkedPods, pods, template, allowsUnreadyPods, createsSecret, variables, mounts } = upgrade;
 const unset = variables.filter(variable => process.env[variable] === undefined);
+// A file of the value secretFiles is missing like a variable while its Secret does not exist.
+for (const [variable, path] of Object.entries(process.env)) {
+  if (!variable.endsWith('_FILE') || !path.startsWith('/etc/warren-secrets/') || existsSync(path)) continue;
+  delete process.env[variable];
+  unset.push(variable.slice(0, -'_FILE'.length));
+}
 const empty = mounts.filter(path => statSync(path).isDirectory() && readdirSync(path).length === 0);
 const TIMEOUT_MS = 10_000;
 /** The ports at which a node tells its settings. */
@@ -36,6 +42,12 @@ function refuse(reason) {
 /** Returns a setting from the output of `warren server --check`, or from the answer of a node. */
 const setting = (text, path) =>
   new RegExp(`^${path}(?:: (.*)$| +(.*?) {2,}\\S+ *$)`, 'm').exec(text)?.slice(1).join('');
+
+/** Returns the value of a variable, or the contents of the file that stands for it. */
+function secretIn(variable) {
+  const path = process.env[`${variable}_FILE`];
+  return path && existsSync(path) ? readFileSync(path, 'utf8') : process.env[variable];
+}
 
 /** The options may load an agent from a volume that only an init container of the nodes fills. They are left out then. */
 function nodeOptions() {
@@ -119,6 +131,29 @@ async function readNode({ name: own, host }, number) {
     // Undefined in release 0.5.0.
     template: /^warren_pod_info\{.*template="([^"]+)"/m.exec(metrics)?.[1],
   };
+}
+
+/** Returns the newest behaviour version that this image supports. Releases up to 0.8.0 print their number instead; 0.4.0 has version 71. */
+function versionOfImage() {
+  const printed = spawnSync('warren', ['version', '--behaviour'], { encoding: 'utf8' }).stdout?.trim();
+  const [, minor] = /^0\.(\d+)\./.exec(printed) ?? [];
+  return minor === undefined ? Number.parseInt(printed, 10) : 67 + Number(minor);
+}
+
+/** A release cannot open the data of a cluster that has finished a later upgrade. Standbys and nodes without a majority know that, too. */
+async function checkRelease() {
+  const answers = await Promise.allSettled(
+    pods.map(async ({ host }) => {
+      const answer = await fetch(`http://${host}:15692/metrics`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+      return /^warren_behaviour_version (\d+)$/m.exec(await answer.text())?.[1];
+    }),
+  );
+  const [needed, known] = [Math.max(...answers.map(({ value = 0 }) => value)), versionOfImage()];
+  if (!(needed > known)) return;
+  refuse(
+    `A rollback to this image cannot work: the cluster has finished its upgrade to behaviour version ${needed}, and the release in the image ` +
+      `opens data only up to version ${known}. Keep the running image, or restore a backup from before the upgrade into a new cluster.`,
+  );
 }
 
 function checkMembers(nodes) {
@@ -278,7 +313,8 @@ function linkTls(settings) {
       readFileSync(setting(settings, `tls.${file}File`)),
     );
     if (!ca.includes('-----BEGIN')) return undefined;
-    const withCertificate = createSecureContext({ cert, key, ca, passphrase: process.env.WARREN_TLS_KEY_PASSWORD });
+    const passphrase = secretIn('WARREN_TLS_KEY_PASSWORD')?.replace(/\r?\n$/, '');
+    const withCertificate = createSecureContext({ cert, key, ca, passphrase });
     return { withCertificate, withoutCertificate: createSecureContext({ ca }), isRequired: mode === 'required' };
   } catch {
     return undefined;
@@ -292,8 +328,9 @@ async function checkLink(node, settings) {
   if (clusterName !== undefined && clusterName !== (node.clusterName ?? clusterName))
     unlinked(`its clusterName is ${node.clusterName}, not ${clusterName}`, 'Keep the name.');
 
-  const { WARREN_SECRET: secret = createsSecret ? randomUUID() : undefined, WARREN_SECOND_SECRET: second } =
-    process.env;
+  const willBeRandom = createsSecret && !process.env.WARREN_SECRET_FILE;
+  const secret = secretIn('WARREN_SECRET') ?? (willBeRandom ? randomUUID() : undefined);
+  const second = secretIn('WARREN_SECOND_SECRET');
   if (secret === undefined) return console.log('The secret does not exist yet, so it was not checked.');
   const tls = linkTls(settings);
   let answer = await logIn(node, secret, tls);
@@ -316,6 +353,7 @@ async function checkLink(node, settings) {
   }
 }
 
+await checkRelease();
 const settings = checkStart() ?? '';
 checkDefinitions();
 const nodes = (await Promise.allSettled(pods.map(readNode))).flatMap(({ value }) => value ?? []);

@@ -11,18 +11,27 @@
 app.kubernetes.io/name: {{ include "warren.name" . }}
 {{- end }}
 
+{{/* The labels of an object. Arguments: the context, and further labels. */}}
+{{- define "warren.labels" -}}
+{{- $ := first . -}}
+{{- $own := dict "app.kubernetes.io/part-of" "warren" "app.kubernetes.io/instance" $.Release.Name "app.kubernetes.io/managed-by" $.Release.Service -}}
+{{- range $key, $value := merge (last . | default dict | deepCopy) $own ($.Values.commonLabels | default dict) }}
+{{ $key }}: {{ $value | quote }}
+{{- end }}
+{{- end }}
+
+{{/* The labels of all pods. */}}
+{{- define "warren.podLabels" -}}
+{{ merge (.Values.podLabels | default dict | deepCopy) (.Values.commonLabels | default dict) | toJson }}
+{{- end }}
+
 {{/* The fields of `metadata`. Arguments: the context, the end of the name, and optionally further labels. */}}
 {{- define "warren.metadata" -}}
 {{- $ := first . -}}
 name: {{ include "warren.name" $ }}{{ index . 1 }}
 namespace: {{ $.Release.Namespace | quote }}
 labels:
-  app.kubernetes.io/part-of: warren
-  app.kubernetes.io/instance: {{ $.Release.Name | quote }}
-  app.kubernetes.io/managed-by: {{ $.Release.Service }}
-  {{- range $key, $value := ternary (last .) dict (eq (len .) 3) }}
-  {{ $key }}: {{ $value | quote }}
-  {{- end }}
+  {{- include "warren.labels" (list $ (ternary (last .) dict (eq (len .) 3))) | trim | nindent 2 }}
 {{- end }}
 
 {{- define "warren.replicas" -}}
@@ -36,7 +45,7 @@ labels:
 {{- define "warren.mesh" -}}
 {{- if .Values.mesh }}{{ .Values.mesh }}
 {{- else if has (get (.Values.podAnnotations | default dict) "linkerd.io/inject") (list "enabled" "ingress") }}linkerd
-{{- else if eq (get (.Values.podLabels | default dict) "istio.io/dataplane-mode") "ambient" }}istio-ambient
+{{- else if eq (get (include "warren.podLabels" . | fromJson) "istio.io/dataplane-mode") "ambient" }}istio-ambient
 {{- end -}}
 {{- end }}
 
@@ -232,23 +241,6 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end }}
 
-{{/* The variables with which nodes and the command `warren` log in. */}}
-{{- define "warren.login" -}}
-{{- $secret := include "warren.secret" . -}}
-- name: WARREN_SECRET
-  valueFrom:
-    secretKeyRef: { name: {{ $secret }}, key: secret }
-# The first user of a new cluster. Up to release 0.4.0, the command `warren` logs in as this user.
-{{- range list "WARREN_DEFAULT" "WARREN" }}
-- name: {{ . }}_USER
-  valueFrom:
-    secretKeyRef: { name: {{ $secret }}, key: user }
-- name: {{ . }}_PASSWORD
-  valueFrom:
-    secretKeyRef: { name: {{ $secret }}, key: password }
-{{- end }}
-{{- end }}
-
 {{/*
 Merges variables so that each name occurs once, as server-side apply demands.
 Arguments: those of the chart as text, the specification of the installed pod, and the variables that replace those of the chart.
@@ -340,17 +332,7 @@ A reference such as $(ZONE) means the last variable of that name before it, so a
   {{- else }}
   value: $(WARREN_NODE_NAME).{{ include "warren.name" . }}-nodes:25672
   {{- end }}
-{{ include "warren.login" . }}
-{{- with .Values.secondSecret }}
-- name: WARREN_SECOND_SECRET
-  valueFrom:
-    secretKeyRef: { name: {{ quote . }}, key: secret }
-{{- end }}
-{{- range $user, $source := .Values.passwords }}
-- name: {{ include "warren.passwordVariable" $user }}
-  valueFrom:
-    secretKeyRef: { name: {{ $source.name | default (include "warren.secret" $) | quote }}, key: {{ $source.key | default "password" | quote }} }
-{{- end }}
+{{- include "warren.secretEnv" (list . "warren.nodeSources") }}
 {{- if .Values.tls.enabled }}
 {{ include "warren.tlsEnv" . }}
 {{- end }}
@@ -363,7 +345,7 @@ Vault's agent could not log in there, because the pod has no token.
 {{- define "warren.clientMetadata" -}}
 {{- $ := first . -}}
 {{- $labels := dict "app.kubernetes.io/name" (printf "%s-client" (include "warren.name" $)) -}}
-labels: {{ merge $labels (index . 1) ($.Values.podLabels | default dict) | toJson }}
+labels: {{ merge $labels (index . 1) (include "warren.podLabels" $ | fromJson) | toJson }}
 {{- with merge (last .) (omit ($.Values.podAnnotations | default dict) "vault.hashicorp.com/agent-inject") }}
 annotations: {{ toJson . }}
 {{- end }}
@@ -404,12 +386,8 @@ resources:
 
 {{- define "warren.ownClientEnv" -}}
 - { name: WARREN_ADDRESS, value: "{{ include "warren.name" . }}:7672" }
-{{ include "warren.login" . }}
+{{- include "warren.secretEnv" (list . "warren.clientSources") }}
 {{- if include "warren.clientTls" . }}
 {{ include "warren.tlsEnv" . }}
-{{- $config := include "warren.config" . | fromYaml }}
-{{- with get $config "tls.keyPassword" | default (dig "tls" "keyPassword" "" $config) }}
-- { name: WARREN_TLS_KEY_PASSWORD, value: {{ quote . }} }
-{{- end }}
 {{- end }}
 {{- end }}

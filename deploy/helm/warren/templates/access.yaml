@@ -38,6 +38,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $role }}
+  labels:
+    {{- include "warren.labels" (list . dict) | trim | nindent 4 }}
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -47,6 +49,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ $role }}
+  labels:
+    {{- include "warren.labels" (list . dict) | trim | nindent 4 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

@@ -1,4 +1,5 @@
 {{- if .Values.backup.enabled -}}
+{{- $files := include "warren.secretFiles" (list . "warren.clientSources") | fromJson -}}
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -23,6 +24,10 @@ spec:
   {{- end }}
   concurrencyPolicy: Forbid
   jobTemplate:
+    {{- with .Values.commonLabels }}
+    metadata:
+      labels: {{ toJson . }}
+    {{- end }}
     spec:
       backoffLimit: 2
       # A job that hangs must not keep the next one from starting.
@@ -42,12 +47,18 @@ spec:
               command: [sh, -c, "warren ${COMMAND:-backup} /backups/warren-${DAY:-$(date +%u)}.backup"]
               volumeMounts:
                 - { name: backups, mountPath: /backups }
+                {{- range $files.mounts }}
+                - {{ toJson . }}
+                {{- end }}
                 {{- if include "warren.clientTls" . }}
                 - {{ include "warren.tlsMount" . }}
                 {{- end }}
           volumes:
             - name: backups
               persistentVolumeClaim: { claimName: {{ include "warren.name" . }}-backups }
+            {{- range $files.volumes }}
+            - {{ toJson . }}
+            {{- end }}
             {{- if include "warren.clientTls" . }}
             - {{ include "warren.tlsVolume" . }}
             {{- end }}

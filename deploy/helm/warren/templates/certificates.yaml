@@ -14,6 +14,9 @@ metadata:
   {{- include "warren.metadata" (list . "-authority") | nindent 2 }}
 spec:
   secretName: {{ $name }}-authority
+  {{- with .Values.commonLabels }}
+  secretTemplate: { labels: {{ toJson . }} }
+  {{- end }}
   commonName: Warren's authority
   isCA: true
   duration: 87600h
@@ -32,6 +35,9 @@ metadata:
   {{- include "warren.metadata" (list . "") | nindent 2 }}
 spec:
   secretName: {{ $name }}-tls
+  {{- with .Values.commonLabels }}
+  secretTemplate: { labels: {{ toJson . }} }
+  {{- end }}
   commonName: {{ $name }}
   issuerRef: { name: {{ $name }}, kind: Issuer }
   privateKey: { rotationPolicy: Always }

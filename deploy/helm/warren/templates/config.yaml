@@ -4,7 +4,7 @@ metadata:
   {{- include "warren.metadata" (list . "-config") | nindent 2 }}
 data:
   warren.yaml: |
-    {{- include "warren.config" . | nindent 4 }}
+    {{- include "warren.openConfig" . | nindent 4 }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -21,4 +21,12 @@ metadata:
   {{- include "warren.metadata" (list $ "-definitions") | nindent 2 }}
 data:
   {{ include "warren.definitionsData" . }}
+{{- end }}
+{{- with include "warren.settingsData" . | fromJson }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "warren.metadata" (list $ "-settings") | nindent 2 }}
+data: {{ toJson . }}
 {{- end }}

@@ -3,10 +3,11 @@
 {{- $secret := include "warren.secret" . -}}
 {{- $scheduling := .Values.scheduling -}}
 {{- $hasScripts := or (not .Values.existingSecret) $scheduling.readZones -}}
+{{- $files := include "warren.secretFiles" (list . "warren.nodeSources") | fromJson -}}
 metadata:
   labels:
     {{ include "warren.selector" . }}
-    {{- range $key, $value := omit (.Values.podLabels | default dict) "app.kubernetes.io/name" }}
+    {{- range $key, $value := omit (include "warren.podLabels" . | fromJson) "app.kubernetes.io/name" }}
     {{ $key }}: {{ $value | quote }}
     {{- end }}
   annotations:
@@ -58,9 +59,18 @@ spec:
       {{- include "warren.container" . | nindent 6 }}
       command: [node, /scripts/create-secret.mjs]
       env:
+        {{- if .Values.secretFiles }}
+        {{- $paths := list }}
+        {{- range include "warren.nodeSources" . | fromYamlArray }}{{ if .isCreated }}{{ $paths = append $paths (include "warren.secretPath" .) }}{{ end }}{{ end }}
+        - { name: SECRET_FILES, value: {{ join " " $paths | quote }} }
+        {{- else }}
         - name: EXISTING_SECRET
           valueFrom:
             secretKeyRef: { name: {{ $secret }}, key: secret, optional: true }
+        {{- end }}
+        {{- with .Values.commonLabels }}
+        - { name: SECRET_LABELS, value: {{ toJson . | quote }} }
+        {{- end }}
         - { name: NODE_EXTRA_CA_CERTS, value: /kubernetes/ca.crt }
         - { name: SECRET_NAME, value: {{ $secret }} }
       resources:
@@ -69,6 +79,9 @@ spec:
       volumeMounts:
         - { name: scripts, mountPath: /scripts, readOnly: true }
         - { name: kubernetes, mountPath: /kubernetes, readOnly: true }
+        {{- range $files.mounts }}
+        - {{ toJson . }}
+        {{- end }}
     {{- end }}
     {{- if $scheduling.readZones }}
     - name: read-zone
@@ -144,7 +157,7 @@ spec:
         {{- if $scheduling.readZones }}
         - { name: zone, mountPath: /zone, readOnly: true }
         {{- end }}
-        {{- range .Values.extraVolumeMounts }}
+        {{- range concat $files.mounts (.Values.extraVolumeMounts | default list) }}
         - {{ toJson . }}
         {{- end }}
     {{- range .Values.extraContainers }}
@@ -181,7 +194,7 @@ spec:
     - name: {{ . }}
       projected: { sources: [{ serviceAccountToken: { path: token } }] }
     {{- end }}
-    {{- range .Values.extraVolumes }}
+    {{- range concat $files.volumes (.Values.extraVolumes | default list) }}
     - {{ toJson . }}
     {{- end }}
 {{- end }}
@@ -208,6 +221,12 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
+        {{- /* Kubernetes allows no change of this template. */}}
+        {{- $labels := .Values.commonLabels }}
+        {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}{{ $labels = (first .spec.volumeClaimTemplates).metadata.labels }}{{ end }}
+        {{- with $labels }}
+        labels: {{ toJson . }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}

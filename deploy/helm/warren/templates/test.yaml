@@ -26,8 +26,13 @@ spec:
           warren queues delete "$queue" --if-empty --vhost "$1"
         - test
         - {{ .Values.config | default dict | dig "defaultVhost" "/" | quote }}
+  {{- $files := include "warren.secretFiles" (list . "warren.clientSources") | fromJson }}
   {{- if include "warren.clientTls" . }}
-      volumeMounts: [{{ include "warren.tlsMount" . }}]
-  volumes: [{{ include "warren.tlsVolume" . }}]
+    {{- $_ := set $files "volumes" (append $files.volumes (include "warren.tlsVolume" . | fromYaml)) }}
+    {{- $_ := set $files "mounts" (append $files.mounts (include "warren.tlsMount" . | fromYaml)) }}
+  {{- end }}
+  {{- if $files.volumes }}
+      volumeMounts: {{ toJson $files.mounts }}
+  volumes: {{ toJson $files.volumes }}
   {{- end }}
 {{- end }}

@@ -4,10 +4,14 @@
 The job runs before Helm changes anything, so it brings the new configuration and definitions along, and needs no object that the upgrade may create.
 It has the variables and files of the first pod. Those from secrets and config maps are optional, and other volumes are empty.
 */ -}}
+{{- $settings := include "warren.settingsData" . | fromJson -}}
+{{- $hookSecrets := dict -}}
+{{- if $settings }}{{ $_ := set $hookSecrets (printf "%s-settings" $name) (printf "%s-check" $name) }}{{ end -}}
 {{- $env := list -}}
 {{- $variables := list -}}
 {{- range $variable := include "warren.nodeEnv" . | fromYamlArray -}}
   {{- $from := $variable.valueFrom | default dict -}}
+  {{- with $from.secretKeyRef }}{{ $_ := set . "name" (get $hookSecrets .name | default .name) }}{{ end -}}
   {{- with $from.secretKeyRef | default $from.configMapKeyRef -}}
     {{- if not .optional }}{{ $variables = append $variables $variable.name }}{{ end -}}
     {{- $_ := set . "optional" true -}}
@@ -34,6 +38,10 @@ It has the variables and files of the first pod. Those from secrets and config m
 {{- end -}}
 {{- $paths := list -}}
 {{- range $mounts }}{{ $paths = append $paths .mountPath }}{{ end -}}
+{{- $files := include "warren.secretFiles" (list . "warren.nodeSources") | fromJson -}}
+{{- range $files.volumes }}{{ $_ := set .secret "secretName" (get $hookSecrets .secret.secretName | default .secret.secretName) }}{{ end -}}
+{{- $volumes = concat $volumes $files.volumes -}}
+{{- $mounts = concat $mounts $files.mounts -}}
 {{- /* Only the certificate can be right for one pod and wrong for another, and cert-manager adds the names of new pods. */ -}}
 {{- $checkedPods := list -}}
 {{- range and .Values.tls.enabled .Values.tls.existingSecret | empty | ternary 1 $replicas | until -}}
@@ -61,7 +69,7 @@ It has the variables and files of the first pod. Those from secrets and config m
   {{- range lookup "v1" "LimitRange" .Release.Namespace "" | dig "items" list }}{{ $limitRules = concat $limitRules (.spec.limits | default list) }}{{ end -}}
 {{- end -}}
 {{- $_ := set $upgrade "limitRules" $limitRules -}}
-{{- with .Values.definitions -}}
+{{- if or .Values.definitions $settings -}}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -71,7 +79,12 @@ metadata:
     helm.sh/hook-weight: "-1"
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 data:
+  {{- with .Values.definitions }}
   {{ include "warren.definitionsData" . }}
+  {{- end }}
+  {{- range $variable, $text := $settings }}
+  {{ $variable }}: {{ quote $text }}
+  {{- end }}
 ---
 {{ end -}}
 apiVersion: batch/v1
@@ -88,7 +101,7 @@ spec:
   activeDeadlineSeconds: 900
   template:
     metadata:
-      {{- include "warren.awaitedMetadata" (list . (dict "warren.yaml" (include "warren.config" .))) | nindent 6 }}
+      {{- include "warren.awaitedMetadata" (list . (dict "warren.yaml" (include "warren.openConfig" .))) | nindent 6 }}
     spec:
       restartPolicy: Never
       {{- include "warren.pod" . | nindent 6 }}

@@ -1,0 +1,123 @@
+{{/* How secrets reach the containers: as variables, or with `secretFiles` as files. No other object than a Secret contains one. */}}
+
+{{/*
+Moves the secrets of a section of the settings into a dict, by their variables. Arguments: the section, its path with a final dot, and the dict.
+A value that the node would read differently from a variable stays.
+*/}}
+{{- define "warren.takeSecrets" -}}
+{{- $section := first . -}}
+{{- $secrets := list "secret" "secondSecret" "defaultPassword" "tls.keyPassword" "ldap.dnLookupBind.password" "mqttAnonymousPassword" "stompAnonymousPassword" "tracing.headers" -}}
+{{- $urls := list "push.proxy" "tracing.endpoint" "oauth2.issuer" "oauth2.jwksUrl" -}}
+{{- range $key, $value := $section -}}
+  {{- $path := print (index $ 1) $key -}}
+  {{- if and (eq $path "tracing.headers") (kindIs "map" $value) -}}
+    {{- $pairs := list -}}
+    {{- $fits := true -}}
+    {{- range $name, $text := $value -}}
+      {{- $pairs = append $pairs (printf "%s=%v" $name $text) -}}
+      {{- $fits = and $fits (kindIs "string" $text) (not (contains "," (toString $text))) -}}
+    {{- end -}}
+    {{- if $fits }}{{ $value = join "," $pairs }}{{ end -}}
+  {{- end -}}
+  {{- if kindIs "map" $value -}}
+    {{- include "warren.takeSecrets" (list $value (print $path ".") (last $)) -}}
+  {{- else if and $value (kindIs "string" $value) -}}
+    {{- $isSecret := or (has $path $secrets) (and (has $path $urls) (regexMatch "[@?]" $value)) -}}
+    {{- if and $isSecret (not (regexMatch "^\\s*$|^\".*\"\\s*$|^'.*'\\s*$|\\p{Cc}." (replace "\n" "\t" $value))) -}}
+      {{- $_ := set (last $) (printf "WARREN_%s" (regexReplaceAll "([a-z])([A-Z])" $path "${1}_${2}" | replace "." "_" | upper)) $value -}}
+      {{- $_ := unset $section $key -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* The configuration file without its secrets. */}}
+{{- define "warren.openConfig" -}}
+{{- $config := include "warren.config" . | fromYaml -}}
+{{- include "warren.takeSecrets" (list $config "" dict) -}}
+{{ toYaml $config }}
+{{- end }}
+
+{{/* The `data` of a Secret with the secrets of the configuration file, except for those that other values replace. */}}
+{{- define "warren.settingsData" -}}
+{{- $found := dict -}}
+{{- include "warren.takeSecrets" (list (include "warren.config" . | fromYaml) "" $found) -}}
+{{- if .Values.secondSecret }}{{ $_ := unset $found "WARREN_SECOND_SECRET" }}{{ end -}}
+{{- range .Values.env }}{{ $found = omit $found .name (trimSuffix "_FILE" .name) }}{{ end -}}
+{{- $data := dict -}}
+{{- range $variable, $text := omit $found "WARREN_SECRET" "WARREN_DEFAULT_PASSWORD" }}{{ $_ := set $data $variable (b64enc $text) }}{{ end -}}
+{{ toJson $data }}
+{{- end }}
+
+{{/* The secrets with which nodes and the command `warren` log in, as a list of sources: a variable, and the name and key of its Secret. */}}
+{{- define "warren.loginSources" -}}
+{{- $name := include "warren.secret" . -}}
+{{- $pairs := list (list "WARREN_SECRET" "secret") (list "WARREN_DEFAULT_USER" "user") (list "WARREN_DEFAULT_PASSWORD" "password") -}}
+{{- /* Up to release 0.4.0, the command `warren` logs in as the first user, and the manual's commands name these variables. */ -}}
+{{- if not .Values.secretFiles }}{{ $pairs = concat $pairs (list (list "WARREN_USER" "user") (list "WARREN_PASSWORD" "password")) }}{{ end -}}
+{{- range $pairs }}
+- {{ dict "variable" (first .) "name" $name "key" (last .) "isCreated" (not $.Values.existingSecret) | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* The sources of a node. A variable and its file exclude each other, so a source gives way to the other form in `env`. */}}
+{{- define "warren.nodeSources" -}}
+{{- $sources := include "warren.loginSources" . | fromYamlArray -}}
+{{- with .Values.secondSecret }}{{ $sources = append $sources (dict "variable" "WARREN_SECOND_SECRET" "name" . "key" "secret") }}{{ end -}}
+{{- range $user, $source := .Values.passwords -}}
+  {{- $name := $source.name | default (include "warren.secret" $) -}}
+  {{- $isCreated := and (not $.Values.existingSecret) (eq $name (include "warren.secret" $)) -}}
+  {{- $sources = append $sources (dict "variable" (include "warren.passwordVariable" $user) "name" $name "key" ($source.key | default "password") "isCreated" $isCreated) -}}
+{{- end -}}
+{{- range $variable, $_ := include "warren.settingsData" . | fromJson -}}
+  {{- $sources = append $sources (dict "variable" $variable "name" (printf "%s-settings" (include "warren.name" $)) "key" $variable) -}}
+{{- end -}}
+{{- $given := list -}}
+{{- range .Values.env }}{{ if or .value .valueFrom }}{{ $given = append $given .name }}{{ end }}{{ end -}}
+{{- $kept := list -}}
+{{- range $sources -}}
+  {{- if not (has (ternary .variable (print .variable "_FILE") (not (not $.Values.secretFiles))) $given) }}{{ $kept = append $kept . }}{{ end -}}
+{{- end -}}
+{{ toYaml $kept }}
+{{- end }}
+
+{{/* The sources of a pod that runs the command `warren`. */}}
+{{- define "warren.clientSources" -}}
+{{ include "warren.loginSources" . }}
+{{- if and (include "warren.clientTls" .) (include "warren.settingsData" . | fromJson).WARREN_TLS_KEY_PASSWORD }}
+- { variable: WARREN_TLS_KEY_PASSWORD, name: {{ include "warren.name" . }}-settings, key: WARREN_TLS_KEY_PASSWORD }
+{{- end }}
+{{- end }}
+
+{{- define "warren.secretPath" -}}
+/etc/warren-secrets/{{ .variable }}/{{ .key }}
+{{- end }}
+
+{{/* The variables for sources. Arguments: the context, and the name of the template with the sources. */}}
+{{- define "warren.secretEnv" -}}
+{{- range include (last .) (first .) | fromYamlArray }}
+{{- if (first $).Values.secretFiles }}
+- { name: {{ .variable }}_FILE, value: {{ include "warren.secretPath" . | quote }} }
+{{- else }}
+- name: {{ .variable }}
+  valueFrom:
+    secretKeyRef: { name: {{ quote .name }}, key: {{ quote .key }} }
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The `volumes` and `mounts` for sources, with the same arguments. A Secret that the first pod creates is optional. */}}
+{{- define "warren.secretFiles" -}}
+{{- $ := first . -}}
+{{- $volumes := list -}}
+{{- $mounts := list -}}
+{{- range $.Values.secretFiles | empty | ternary list (include (last .) $ | fromYamlArray) -}}
+  {{- $name := printf "secret-%s" (lower .variable | replace "_" "-") -}}
+  {{- $secret := dict "secretName" .name "items" (list (dict "key" .key "path" .key)) -}}
+  {{- if .isCreated }}{{ $_ := set $secret "optional" true }}{{ end -}}
+  {{- if $.Values.fixedUid }}{{ $_ := set $secret "defaultMode" 0440 }}{{ end -}}
+  {{- $volumes = append $volumes (dict "name" $name "secret" $secret) -}}
+  {{- $mounts = append $mounts (dict "name" $name "mountPath" (include "warren.secretPath" . | dir) "readOnly" true) -}}
+{{- end -}}
+{{ dict "volumes" $volumes "mounts" $mounts | toJson }}
+{{- end }}
