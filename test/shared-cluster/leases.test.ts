@@ -86,7 +86,9 @@ it.concurrent('shows a lease to an operator, who releases it', async context => 
   proxy.cut();
   await job.saveProgress(1);
   const leases = await leasesOf('released');
-  context.expect(leases).toMatchObject([{ worker: 'mailer', messages: 1, job_ids: ['one'], released: false, total: 1 }]);
+  context
+    .expect(leases)
+    .toMatchObject([{ worker: 'mailer', messages: 1, job_ids: ['one'], released: false, total: 1 }]);
   context.expect(await handle.status()).toMatchObject({ state: 'running', worker: 'mailer' });
   context.expect((await ask('DELETE', 'released/leases/4294967296')).status).toBe(400);
   context

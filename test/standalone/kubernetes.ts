@@ -600,9 +600,14 @@ async function company(): Promise<void> {
   const [createSecret] = printed('In Kubernetes 2', 'docs/operate/security.md').split('\n');
   const given =
     'tls.enabled=true,tls.existingSecret=company,tls.nodes=required,secretFiles=true,commonLabels.team=payments,config.mqttAnonymousPassword=of-mqtt';
-  await sh(`${RESTRICTED_NAMESPACE}\n${createSecret}\n${printed('2. Install with Helm').replace('\n', ` --set ${given}\n`)}`);
+  await sh(
+    `${RESTRICTED_NAMESPACE}\n${createSecret}\n${printed('2. Install with Helm').replace('\n', ` --set ${given}\n`)}`,
+  );
   await runJobAndCrash();
-  check('the drill passes with TLS between the nodes', /The drill has passed/.test(await sh(printed('5. Test a failover 3'))));
+  check(
+    'the drill passes with TLS between the nodes',
+    /The drill has passed/.test(await sh(printed('5. Test a failover 3'))),
+  );
 
   const options = `--address tls://127.0.0.1:7671 --authority /etc/warren-tls/ca.crt --server-name ${service}`;
   check('the command line expects the name of the Service', (await warren(`users list ${options}`)).includes('mailer'));

@@ -316,21 +316,29 @@ function* ordinaryValues(): Generator<Criterion> {
 /** The chart's part of `own-cluster/secrets.test.ts`, and the other demands of a security review. */
 function* review(): Generator<Criterion> {
   const settings = plantedSettings('127.0.0.1:1');
-  const nested = (path: string, value: unknown) => path.split('.').reduceRight((inner, key) => ({ [key]: inner }), value);
+  const nested = (path: string, value: unknown) =>
+    path.split('.').reduceRight((inner, key) => ({ [key]: inner }), value);
   const all = { ...VALUES.production, definitions: { users: [{ name: 'shop' }] }, passwords: { shop: {} } };
   const openIn = (given: object): string[] =>
     plantedIn(JSON.stringify(chartWith({ ...all, ...given }).filter(({ kind }) => kind !== 'Secret')));
   const sections = Object.assign({}, ...Object.entries(settings).map(([path, value]) => nested(path, value)));
-  yield without('only Secrets have the secrets of the settings', ...[settings, sections].flatMap(config => openIn({ config })));
+  yield without(
+    'only Secrets have the secrets of the settings',
+    ...[settings, sections].flatMap(config => openIn({ config })),
+  );
 
   const { data } = chartWith({ config: settings }).find(({ kind }) => kind === 'Secret') as unknown as { data: object };
   const variables = Object.entries(data).map(([name, value]) => [name, atob(value)]);
   // The chart's own Secret takes precedence over these two.
   const moved = Object.keys(settings).filter(path => !['secret', 'defaultPassword'].includes(path));
-  const [fromSecret, fromFile] = [parseConfig({}, Object.fromEntries(variables), moved), parseConfig(settings, {}, moved)].map(
-    read => read.ok && { ...read.value, settings: [] },
+  const [fromSecret, fromFile] = [
+    parseConfig({}, Object.fromEntries(variables), moved),
+    parseConfig(settings, {}, moved),
+  ].map(read => read.ok && { ...read.value, settings: [] });
+  yield fact(
+    'the nodes get the same settings from the Secret',
+    fromFile !== false && isDeepStrictEqual(fromSecret, fromFile),
   );
-  yield fact('the nodes get the same settings from the Secret', fromFile !== false && isDeepStrictEqual(fromSecret, fromFile));
 
   const strict = chartWith({ ...all, config: settings, secretFiles: true, commonLabels: { team: 'payments' } });
   yield fact('with secretFiles, no variable comes from a Secret', !JSON.stringify(strict).includes('secretKeyRef'));
@@ -340,7 +348,11 @@ function* review(): Generator<Criterion> {
     return value;
   });
   yield without('all objects and templates get commonLabels', ...unlabelled);
-  yield without('the API server accepts secretFiles and commonLabels', refusalOf(strict), ...danglingReferences(strict));
+  yield without(
+    'the API server accepts secretFiles and commonLabels',
+    refusalOf(strict),
+    ...danglingReferences(strict),
+  );
 }
 
 function* installations(): Generator<Criterion> {
@@ -437,5 +449,9 @@ function* upgrades(): Generator<Criterion> {
 
 await runAcceptance('The chart and the overlays', async () => {
   useChartTools(['helm', 'etcd', 'kube-apiserver', 'kubectl', 'shellcheck'], values);
-  return [...sources(), ...ordinaryValues(), ...(await withApiServer(async () => [...installations(), ...review(), ...upgrades()]))];
+  return [
+    ...sources(),
+    ...ordinaryValues(),
+    ...(await withApiServer(async () => [...installations(), ...review(), ...upgrades()])),
+  ];
 });
