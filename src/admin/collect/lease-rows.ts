@@ -16,7 +16,7 @@ export async function leaseRows(leader: ShardLeaderRole, { queue, id }: Received
   const share = Math.ceil(PAGE_MAX.countMax / leases.length);
   const shown = leases.map(lease => ({ ...lease, bodies: firstOf(lease.bodies, share) }));
   const rows: LeaseRow[] = [];
-  for (const { bodies, untilMs, ...lease } of shown) {
+  for (const { bodies, untilMs, progressMs, ...lease } of shown) {
     const jobIds: string[] = [];
     for (const body of bodies) {
       // One by one, because a whole entry of the log is read for each message.

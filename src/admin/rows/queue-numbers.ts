@@ -81,7 +81,7 @@ export const QUEUE_NUMBERS: Readonly<Record<keyof QueueNumbers, QueueNumber>> = 
     json: 'message_bytes_unacknowledged',
   },
   consumers: {
-    meaning: 'Consumers of the queue.',
+    meaning: 'Consumers of the queue, including the leases of workers.',
     unit: 'consumers',
     json: 'consumers',
     metric: { name: 'queue_consumers', families: CONSUMERS },

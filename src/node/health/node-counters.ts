@@ -1,6 +1,8 @@
+import { ledLeases } from '../../admin/collect/led-leases.ts';
 import { type Counters, messageCounters } from '../../admin/lists/counters.ts';
 import type { BrokerService } from '../../broker/service/broker-service.ts';
 import { Churn } from '../../broker/session/listing/churn.ts';
+import type { ClientCounts } from '../../broker/session/listing/client-listing.ts';
 import { Traffic } from '../../broker/session/listing/traffic.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { heldMemory } from './process-memory.ts';
@@ -46,6 +48,12 @@ function ledMachines(cluster: ClusterNode | undefined) {
 /** The ready messages of the queues that this node leads, without streams. */
 export const ledBacklog = (cluster: ClusterNode | undefined): number =>
   ledMachines(cluster).reduce((sum, machine) => sum + machine.backlog(), 0);
+
+/** Leases belong to no node, so the leaders of their queues count them as consumers. */
+export function withLedLeases(cluster: ClusterNode | undefined, clients: ClientCounts | undefined): ClientCounts {
+  const { connections = 0, channels = 0, consumers = 0 } = clients ?? {};
+  return { connections, channels, consumers: consumers + (cluster ? ledLeases(cluster).length : 0) };
+}
 
 function ledMessages(cluster: ClusterNode | undefined) {
   const counts = ledMachines(cluster).map(machine => machine.messageCounts);

@@ -71,7 +71,7 @@ const CONNECTIONS: readonly Metric<ConnectionRow>[] = [
 const PROGRESS: readonly Metric<{ readonly silentMs: number }>[] = [
   {
     name: 'queue_longest_without_progress_seconds',
-    help: 'Longest time since a client of this node got its oldest unacknowledged message, or last saved progress',
+    help: 'Longest time since a client of this node, or a worker with a lease in a queue that it leads, got its oldest unacknowledged message or last saved progress',
     value: ({ silentMs }) => silentMs / 1_000,
   },
 ];
@@ -194,17 +194,17 @@ async function* clientMetrics({ management, slices }: Making, prefix: string): A
   yield* metricsOf(channels, labelsOf, CHANNELS, prefix, slices);
 }
 
-/** Only queues whose messages are with clients of this node have a value. */
+/** A queue has a value only if clients of this node have its messages, or if it is led here and has leases. */
 async function* progressMetrics({ management, slices }: Making, prefix: string, vhosts?: readonly string[]) {
   const queues = new Map<string, { readonly labels: Labels; silentMs: number }>();
-  for (const { owner, vhost, queue, heldForMs } of await management.allClients('consumers')) {
-    const isWanted = owner.node === management.ownNode && (vhosts === undefined || vhosts.includes(vhost));
-    if (!isWanted || heldForMs === undefined) continue;
+  const note = (vhost: string, queue: string, silentMs: number): void => {
+    if (vhosts !== undefined && !vhosts.includes(vhost)) return;
     const key = JSON.stringify([vhost, queue]);
-    const found = queues.get(key) ?? { labels: { vhost, queue }, silentMs: 0 };
-    found.silentMs = Math.max(found.silentMs, heldForMs);
-    queues.set(key, found);
-  }
+    queues.set(key, { labels: { vhost, queue }, silentMs: Math.max(silentMs, queues.get(key)?.silentMs ?? 0) });
+  };
+  for (const { owner, vhost, queue, heldForMs } of await management.allClients('consumers'))
+    if (owner.node === management.ownNode && heldForMs !== undefined) note(vhost, queue, heldForMs);
+  for (const { vhost, queue, silentMs } of management.lists.ledLeases()) note(vhost, queue, silentMs);
   yield* metricsOf([...queues.values()], ({ labels }) => labels, PROGRESS, prefix, slices);
 }
 

@@ -11,6 +11,8 @@ export interface LeaseView {
   readonly isReleased: boolean;
   /** Shard time at which the messages return, unless the lease is renewed. */
   readonly untilMs: number;
+  /** Shard time of the last progress of the job that has gone longest without any, or of its delivery. */
+  readonly progressMs: number;
   /** Valid until the next entry is applied. */
   readonly bodies: Iterable<BodyReference>;
 }
@@ -21,8 +23,21 @@ export function* leaseViews(state: ShardState, queue: QueueState): Generator<Lea
     if (lease === undefined || !consumer.isLeased) continue;
     const { isReleased, untilMs } = lease;
     const bodies = bodiesOf(state, queue, consumer);
-    yield { id: leaseIdOf(lease), worker, messages: unsettled.count, isReleased, untilMs, bodies };
+    const progressMs = oldestProgressMs(state, queue, consumer);
+    yield { id: leaseIdOf(lease), worker, messages: unsettled.count, isReleased, untilMs, progressMs, bodies };
   }
+}
+
+/** A queue that does not record the times of deliveries knows only when the job has arrived. */
+function oldestProgressMs({ timeMs, entryTimes }: ShardState, { messages }: QueueState, { unsettled }: QueueConsumer) {
+  let oldestMs = timeMs;
+  for (const position of unsettled.positions()) {
+    const chunk = messages.chunkOfHeld(position);
+    const [storage, slot] = [chunk.storage!, chunk.slotOf(position)];
+    const heldMs = storage.heldSinceMs(slot) || (entryTimes.timeOf(storage.entries[slot]!) ?? timeMs);
+    oldestMs = Math.min(oldestMs, Math.max(heldMs, storage.notes?.get(slot)?.progress?.timeMs ?? 0));
+  }
+  return oldestMs;
 }
 
 function* bodiesOf(state: ShardState, { messages }: QueueState, { unsettled }: QueueConsumer) {

@@ -26,7 +26,7 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   ),
   without('ignores-probes', 'a failing worker gets more than probes', '!isFree && isHalfOpen(queue, taker)'),
   without('ignores-stop', 'a stopped release gets jobs', 'isStopped(queue, taker)'),
-  without('ignores-share', 'a new release gets all jobs', 'isAboveCanaryShare(queue, taker, need)'),
+  without('ignores-share', 'a new release gets all jobs', 'isAboveCanaryShare(state, queue, taker, need)'),
   without(
     'kept-jobs-ignore-share',
     'a new release gets all suspects, and all jobs that need a release',

@@ -144,7 +144,7 @@ export class SessionQueues {
         left = earlier.messages;
         return undefined;
       },
-      // All consumers are in all partitions, so the first one decides. The others are deleted when the queue has lost its name (R34).
+      // All consumers and leases are in the first partition or its former shard, so these decide. The others are deleted when the queue has lost its name (R34).
       () => this.partitions(queue).filter(({ record }) => record.partOf === undefined),
     );
     return deleted?.kind === 'deleted' ? { ...deleted, messages: others + left + deleted.messages } : deleted;
@@ -185,14 +185,17 @@ export class SessionQueues {
     const seen = await this.inspect(queue);
     if (seen !== undefined)
       return { ok: true, value: { name, messageCount: seen.ready, consumerCount: seen.consumers } };
-    let left = 0;
+    let [left, consumers] = [0, 0];
     const outcome = await this.#ask(queue, { kind: 'count' }, (earlier, isFirst) => {
       if (earlier?.kind !== 'counted') return earlier;
       left = (isFirst ? 0 : left) + earlier.ready;
+      // A lease is only in the partition that its consumer has begun with.
+      consumers = Math.max(isFirst ? 0 : consumers, earlier.consumers);
       return undefined;
     });
     if (outcome?.kind !== 'counted') return this.gone(queue, outcome);
-    return { ok: true, value: { name, messageCount: left + outcome.ready, consumerCount: outcome.consumers } };
+    const consumerCount = Math.max(consumers, outcome.consumers);
+    return { ok: true, value: { name, messageCount: left + outcome.ready, consumerCount } };
   }
 
   /** The error for a result that only occurs if the queue was deleted or the node has a problem. */

@@ -1,3 +1,6 @@
+/** Operators see clients that hold messages and have acknowledged none for this time. */
+export const SILENT_MS = 5 * 60_000;
+
 /** A client that holds messages and has acknowledged none for some time. */
 export interface SilentClient {
   /** The name of the connection, as in the HTTP API. */

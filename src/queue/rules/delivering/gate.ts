@@ -101,7 +101,7 @@ export function isLeftToOthers(
   need: ReleaseNumber = NO_RELEASE,
 ): boolean {
   if (queue.canary === undefined || isExempt(state, taker)) return false;
-  if (state.version >= VERSIONS.v0_4_0) return isAboveCanaryShare(queue, taker, need);
+  if (state.version >= VERSIONS.v0_4_0) return isAboveCanaryShare(state, queue, taker, need);
   return !isProbe && kind !== 'reserved' && wasAboveCanaryShare(queue, taker);
 }
 

@@ -41,27 +41,36 @@ export function registerRelease(state: ShardState, queue: QueueState, taker: Que
 export const isStopped = ({ canary }: QueueState, taker: QueueConsumer): boolean =>
   canary !== undefined && canary.of(taker)?.isStopped === true;
 
-/** Whether a worker of an earlier release is connected, is not suspended, and could take a message that needs this release. */
-function hasEarlierWorker(queue: QueueState, own: CanaryRelease, need: ReleaseNumber): boolean {
+/** Whether the taker finishes jobs by a lease, and so counts as a busy worker. */
+const isBusy = ({ version }: ShardState, taker: QueueConsumer): boolean => taker.isLeased && version >= VERSIONS.v1_0_0;
+
+/** Whether a worker of an earlier release is connected or has a lease, is not suspended, and could take a message that needs this release. */
+function hasEarlierWorker(state: ShardState, queue: QueueState, own: CanaryRelease, need: ReleaseNumber): boolean {
   // Outside an outage, workers that get only probes are broken, and a release that works replaces them.
   const areAllAble = own.share === 0 || queue.circuit?.isOpen !== false;
   for (const other of queue.consumers?.values() ?? []) {
-    const isThere = other.isWorker && (other.state === 'getter' || (other.isConsuming && !other.isSuspended));
-    if (!isThere || !comesBefore(queue.canary!.of(other), own) || !isAtLeast(other.release, need)) continue;
+    const isThere = other.state === 'getter' || (other.isConsuming && !other.isSuspended) || isBusy(state, other);
+    if (!other.isWorker || !isThere || !comesBefore(queue.canary!.of(other), own) || !isAtLeast(other.release, need))
+      continue;
     if (areAllAble || !isHalfOpen(queue, other)) return true;
   }
   return false;
 }
 
 /** Whether the taker must leave a message that needs this release to earlier releases. */
-export function isAboveCanaryShare(queue: QueueState, taker: QueueConsumer, need: ReleaseNumber): boolean {
+export function isAboveCanaryShare(
+  state: ShardState,
+  queue: QueueState,
+  taker: QueueConsumer,
+  need: ReleaseNumber,
+): boolean {
   const canary = queue.canary!;
   const own = canary.of(taker);
   if (own === undefined || own.share === WHOLE || !taker.isWorker || canary.hasRoom(own)) return false;
   if (own.share > 0 && canary.waitsUntilMs === WAITED) return false;
-  if (canary.earlierFound === undefined) return hasEarlierWorker(queue, own, need);
+  if (canary.earlierFound === undefined) return hasEarlierWorker(state, queue, own, need);
   const byNeed = getOrCreate(canary.earlierFound, own, () => new Map<ReleaseNumber, boolean>());
-  return getOrCreate(byNeed, need, () => hasEarlierWorker(queue, own, need));
+  return getOrCreate(byNeed, need, () => hasEarlierWorker(state, queue, own, need));
 }
 
 /** Like `find`, but looks for earlier workers once for each release instead of once for each consumer (R21). `mayTake` must change nothing. */
@@ -101,14 +110,15 @@ export function countWork(state: ShardState, queue: QueueState, taker: QueueCons
   const isNew = state.version >= VERSIONS.v0_4_0;
   const isFailure = FAILURES.has(how);
   if (own === undefined || (!isFailure && how !== settle && !(isNew && how === taken))) return;
-  if ((isFailure && queue.circuit?.isOpen) || (isNew && (!taker.isWorker || taker.session.isEnded))) return;
+  const isLost = taker.session.isEnded && !isBusy(state, taker);
+  if ((isFailure && queue.circuit?.isOpen) || (isNew && (!taker.isWorker || isLost))) return;
   own[isFailure ? 'failed' : 'done']++;
   own.ended++;
   if (isNew) canary.compare(own, isFailure);
   if (own.share === 0 || own.share === WHOLE) return;
   const verdict = isNew ? canary.verdictOf(own) : legacyVerdict(canary, own);
   // Without earlier workers beside it, the failures of a release may have any cause.
-  if (verdict === 'faulty' && (!isNew || hasEarlierWorker(queue, own, NO_RELEASE))) {
+  if (verdict === 'faulty' && (!isNew || hasEarlierWorker(state, queue, own, NO_RELEASE))) {
     reached('shard.release-stopped');
     canary.set(own, 0, state.timeMs);
   } else if (verdict === 'sound' && own.ended >= CANARY_ENDS_MIN && state.timeMs >= own.sinceMs + CANARY_MS_MIN) {

@@ -1,4 +1,5 @@
 import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import type { Command, CommandOf } from '../../commands/command-table.ts';
 import { isHistory } from '../../commands/histories.ts';
 import type { Outcome } from '../../commands/outcomes.ts';
@@ -78,7 +79,8 @@ export function countQueue(state: ShardState, command: CommandOf<'count'>): Outc
   const queue = state.readable(command.queue);
   if (!queue) return { kind: 'no-such-queue' };
   restartIdleTime(state, queue);
-  return { kind: 'counted', ready: queue.messages.waiting, consumers: queue.consumerCount };
+  const leases = state.version >= VERSIONS.v1_0_0 ? queue.leaseCount : 0;
+  return { kind: 'counted', ready: queue.messages.waiting, consumers: queue.consumerCount + leases };
 }
 
 /** Deletes a queue if it meets the conditions of the command. */

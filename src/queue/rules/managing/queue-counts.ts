@@ -18,6 +18,7 @@ export interface QueueCounts extends MessageCounts {
   readonly withoutRelease: number;
   /** Groups that have messages. Undefined: the queue has no groups. */
   readonly groups: number | undefined;
+  /** Including leases. */
   readonly consumers: number;
   /** The size of all messages, and the parts of it that are unacknowledged or delayed. */
   readonly bytes: number;
@@ -84,7 +85,7 @@ export function queueCounts(queue: QueueState, nowMs: number): QueueCounts {
     groups: queue.grouped?.groupCount,
     unacked: messages.unacked,
     resting: messages.delayed,
-    consumers: consumerCount,
+    consumers: consumerCount + queue.leaseCount,
     bytes: messages.readyBytes + messages.unackedBytes + messages.delayedBytes,
     unackedBytes: messages.unackedBytes,
     restingBytes: messages.delayedBytes,

@@ -24,9 +24,10 @@ export interface ReleaseCounts {
 /** The releases of a queue, in no particular order. */
 export function releasesOf({ consumers, messages, canary }: QueueState): ReleaseCounts[] {
   const workers = new Map<string, number>();
-  for (const { isConsuming, state, worker, releaseName: release } of consumers?.values() ?? []) {
+  for (const { isConsuming, isLeased, state, worker, releaseName: release } of consumers?.values() ?? []) {
     // Internal consumers have no name.
-    if ((isConsuming || state === 'getter') && worker !== '') workers.set(release, (workers.get(release) ?? 0) + 1);
+    if ((isConsuming || isLeased || state === 'getter') && worker !== '')
+      workers.set(release, (workers.get(release) ?? 0) + 1);
   }
   const waiting = messages.kept?.reserved.counts() ?? new Map<string, number>();
   const used = [...(canary?.known ?? [])].filter(([, one]) => one.done + one.failed > 0 || one.isStopped);
@@ -37,8 +38,8 @@ export function releasesOf({ consumers, messages, canary }: QueueState): Release
   });
 }
 
-const takesJobs = ({ state, isWorker }: QueueConsumer): boolean =>
-  state === 'active' || (state === 'getter' && isWorker);
+const takesJobs = ({ state, isLeased, isWorker }: QueueConsumer): boolean =>
+  state === 'active' || isLeased || (state === 'getter' && isWorker);
 
 /** The number of messages that need a release which no consumer has, except those that wait for the single active one. */
 export function withoutRelease({ messages, consumers, config }: QueueState): number {

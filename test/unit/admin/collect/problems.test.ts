@@ -30,6 +30,15 @@ it('reports queues without a consumer, and queues that grow', async () => {
   ]);
 });
 
+it('reports a leased job without progress, and misses no worker whose lease is in another partition', async () => {
+  const queue = { vhost: '/', queue: 'mail' };
+  const silentLeases = [{ ...queue, worker: 'mailer', messages: 1, sinceMs: 0 }];
+  const backlogs = [{ ...BACKLOG, consumers: 0, grownBy: undefined }];
+  expect(await textsOf({ backlogs }, { silentLeases, dividedLeases: [queue] })).toEqual([
+    'warning: client mailer holds 1 message of queue mail by a lease, and it has made no progress since 1970-01-01T00:00:00Z',
+  ]);
+});
+
 it('advises how to empty a queue that grows', async () => {
   const holder = { node: nodeId(1), incarnation: incarnation(1), consumer: consumerId(1) };
   const backlogs = [
