@@ -99,6 +99,38 @@ it.concurrent('shows a lease to an operator, who releases it', async context => 
   context.expect(await handle.result()).toEqual({ attempt: 1, wasTold: true });
 });
 
+it.concurrent('counts a lease as a consumer, and measures its time without progress', async context => {
+  const proxy = await startCutProxy(cluster.ports[1]!.grpc);
+  const own = await connect(proxy.address, { onError() {} });
+  context.onTestFinished(() => own.close().then(proxy.close));
+  const jobs = await warren.jobs('counted');
+  await jobs.publish(1);
+  const ownJobs = await own.jobs('counted');
+  const job = await new Promise<Job>(began => ownJobs.work((_, one) => new Promise(() => began(one))));
+  proxy.cut();
+  await job.saveProgress(1);
+  context.expect(await jobs.queue.count()).toEqual({ messages: 0, consumers: 1 });
+  const path = '/metrics/detailed?family=queue_progress_metrics';
+  const texts = cluster.ports.map(async ({ metrics }) => (await fetch(`http://127.0.0.1:${metrics}${path}`)).text());
+  context.expect((await Promise.all(texts)).join()).toContain('without_progress_seconds{vhost="/",queue="counted"}');
+});
+
+it.concurrent('counts a lease in a queue that has got partitions since', async ({ expect, onTestFinished }) => {
+  const client = new GrpcTestClient(cluster.ports[1]!.grpc);
+  onTestFinished(() => client.close());
+  const queue = await warren.queue('divided');
+  await queue.publish('job');
+  const [stream, lease] = [client.consume(), randomBytes(16)];
+  stream.send({ request: { case: 'open', value: { queue: 'divided', lease, window: 1 } } });
+  await stream.until(() => stream.responses.length >= 2);
+  const renew = () => client.call('renewLease', { queue: 'divided', lease, begunThrough: 1n });
+  await renew();
+  expect(await runWarren(cluster, 'queues', 'parts', 'divided', '2')).toMatchObject({ code: 0 });
+  await renew();
+  expect(await queue.count()).toMatchObject({ consumers: 1 });
+  await expect(queue.delete({ ifUnused: true })).rejects.toMatchObject({ code: 'IN_USE' });
+});
+
 it.concurrent('gives back the job of a handler that has seen an abort, and accepts one that has not', async context => {
   const port = await CuttablePort.open();
   const errors: string[] = [];
