@@ -70,6 +70,17 @@ it.concurrent('runs handlers that block for 35 s once each', async () => {
   expect(said).toBe('1\n2\n');
 });
 
+it.concurrent('keeps an idle stream while handlers block one after the other', async () => {
+  const said = await application(`
+    (await warren.jobs('unused')).work(() => {});
+    const jobs = await warren.jobs('busy');
+    const handles = await Promise.all([1, 2, 3, 4].map(number => jobs.publish(number)));
+    jobs.work(() => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 25_000));
+    await Promise.all(handles.map(job => job.result()));
+    await warren.stop();`);
+  expect(said).toBe('');
+});
+
 it.concurrent('lets a program end that has only asked, and has not closed its client', async () => {
   expect(await application(`console.log((await (await warren.jobs('asked')).job('1').status()).state)`)).toBe(
     'unknown\n',

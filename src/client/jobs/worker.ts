@@ -161,6 +161,10 @@ export class Worker {
     const { afterMs = 0, counts = true } = reason instanceof RetryError ? reason : {};
     const isPermanent = !(reason instanceof RetryError) && this.#isPermanent(job, reason);
     const isHeld = isPermanent ? message.reject({ reason }) : message.retry({ afterMs, counts, reason });
+    const { knownReason } = Message.hold(message);
+    // Otherwise the next line names the timeout.
+    if (knownReason?.code === 'TIMEOUT' && !(isHeld && reason === knownReason))
+      this.#report('WARNING', job, `was aborted by its ${knownReason.message}`);
     if (isHeld && counts)
       this.#report('JOB_FAILED', job, `has failed in attempt ${job.attempt}: ${reasonOf(reason)}`, reason);
   }

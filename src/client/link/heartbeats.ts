@@ -28,12 +28,11 @@ export function exchangeHeartbeats<Request, Response>(
   { empty, isAnswerDue, partialBytes, hasJobs }: HeartbeatOptions<Request>,
 ): void {
   let node: 'unknown' | 'with heartbeats' | 'without' = 'unknown';
-  let [ageMs, silentMs, bytes] = [0, 0, partialBytes()];
+  let [sentMs, silentMs, bytes] = [performance.now(), 0, partialBytes()];
   const step = (): void => {
     const earlierBytes = bytes;
     const isAtStake = hasJobs?.() === true;
     bytes = partialBytes();
-    ageMs += STEP_MS;
     if (!isAtStake && (node === 'unknown' ? !isAnswerDue : node === 'without')) silentMs = 0;
     else if (isAtStake || bytes - earlierBytes < ARRIVING_BYTES) silentMs += STEP_MS;
     if (silentMs >= SILENCE_MAX_MS) {
@@ -41,8 +40,11 @@ export function exchangeHeartbeats<Request, Response>(
       if (!isAtStake) stream.cancel();
       return;
     }
-    const isDue = node === 'with heartbeats' && ageMs % HEARTBEAT_MS === 0;
-    if (isDue && stream.writable && stream.writableLength === 0) stream.write(empty);
+    // The node counts real time, so a heartbeat is due after each long block of the event loop.
+    if (node === 'with heartbeats' && performance.now() - sentMs > HEARTBEAT_MS - STEP_MS / 2) {
+      sentMs = performance.now();
+      if (stream.writable && stream.writableLength === 0) stream.write(empty);
+    }
     cancel = BACKGROUND.after(STEP_MS, step);
   };
   let cancel = BACKGROUND.after(STEP_MS, step);
