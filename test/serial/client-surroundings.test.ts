@@ -38,7 +38,8 @@ beforeAll(async () => {
   cluster = await ServerCluster.start({
     nodes: 1,
     environment,
-    configuration: node => `  metricsPort: ${metricsPortOf(node)}`,
+    configuration: node =>
+      `  metricsPort: ${metricsPortOf(node)}\n  managementPort: ${node.management}\n  mqttPort: ${node.mqtt}\n  stompPort: ${node.stomp}`,
   });
   address = `127.0.0.1:${cluster.nodes[0]!.grpc}`;
 });
