@@ -1,5 +1,6 @@
 import type { ChannelModel, ConfirmChannel, ConsumeMessage } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
@@ -49,6 +50,41 @@ it('MassTransit: exchanges between queues, redelivery after a delay, and an erro
   channel.publish('charges_error', '', second.content, { headers: { 'MT-Fault-Message': 'the card has expired' } });
   channel.ack(second);
   expect((await take('charges_error')).properties.headers).toEqual({ 'MT-Fault-Message': 'the card has expired' });
+});
+
+it('MassTransit: a fault is no lost message, and its job can be sent back', async () => {
+  const events = ['MassTransit:Fault--Shop:Refund--', 'Shop:Refunded', 'Shop:Event'];
+  for (const exchange of [...events, 'refunds_error', 'forgotten']) await channel.assertExchange(exchange, 'fanout');
+  await channel.bindExchange('Shop:Event', 'Shop:Refunded', '');
+  for (const queue of ['refunds', 'refunds_error']) await channel.assertQueue(queue);
+  await channel.bindQueue('refunds_error', 'refunds_error', '');
+  for (const exchange of [events[0]!, events[1]!, 'forgotten']) channel.publish(exchange, 'key', Buffer.from('{}'));
+  const fault = { 'MT-Reason': 'fault', 'MT-Fault-Message': 'status 503', customer: 'acme' };
+  const address = {
+    'MT-Fault-InputAddress': 'rabbitmq://warren/refunds?durable=true',
+    'MT-Fault-Timestamp': '2026-04-20T16:30:00.1234567Z',
+  };
+  for (const headers of [fault, { ...fault, ...address }])
+    channel.publish('refunds_error', '', Buffer.from('{}'), { headers });
+  await channel.waitForConfirms();
+  const http = new HttpTestClient(cluster.ports[0]!.management!);
+  const lostIn = async (name: string) =>
+    (await http.get<{ unroutable_keys?: string[] }>(`/api/exchanges/%2F/${encodeURIComponent(name)}`))
+      .unroutable_keys ?? [];
+  await expect.poll(() => lostIn('forgotten')).toEqual(['key']);
+  expect([await lostIn(events[0]!), await lostIn(events[1]!)]).toEqual([[], []]);
+  await expect
+    .poll(async () => (await runWarren(cluster, 'messages', 'failures')).out)
+    .toMatch(/^refunds_error +2 +status # +refunds +2026-04-20T16:30:00.123Z .* 2 x status 503$/m);
+  const left = await runWarren(cluster, 'messages', 'delete', 'refunds_error', '--failure', 'status 402');
+  expect(left).toMatchObject({
+    code: 0,
+    out: 'deleted 0 messages\n',
+    error: expect.stringContaining('2 messages are not deleted'),
+  });
+  const sent = await runWarren(cluster, 'messages', 'redrive', 'refunds_error', '--failure', 'status 503', '--exact');
+  expect(sent).toMatchObject({ code: 0, out: 'moved 2 messages\n' });
+  expect(Object.keys((await take('refunds')).properties.headers!)).toEqual(['customer', 'x-sent-back']);
 });
 
 it('Wolverine: its dead letters can be sent back to work', async () => {
