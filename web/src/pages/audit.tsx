@@ -23,7 +23,7 @@ function detailsOf({ time: _, event: __, node: ___, user, address, protocol, vho
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
 
 const COLUMNS: readonly Column<AuditEvent>[] = [
-  { title: 'Time', width: 182, value: ({ time }) => new Date(time) },
+  { title: 'Time', width: 214, value: ({ time }) => new Date(time) },
   { title: 'Event', widthMin: 136, value: ({ event }) => event },
   { title: 'User', widthMin: 68, value: ({ user }) => user },
   { title: 'Address', width: 130, from: 1_000, value: ({ address }) => address },
