@@ -169,14 +169,10 @@ const fieldsOfPage = ({ sinceMs, untilMs, customer, isExact, isPart, text, key, 
   ...JSON.parse(JSON.stringify({ text, key, reason, failure })),
 });
 
-it.each(seeds(10))(
-  'bulk operations take the messages that their filters name, with seed %i',
-  async seed => {
-    const cluster = await ShellCluster.formed({ seed, nodes: 1 });
-    const run = new Run(cluster, await cluster.client('node-0'));
-    await run.fill();
-    for (let i = 0; i < CASES; i++)
-      await run.check(OPERATIONS[cluster.random.integer(0, OPERATIONS.length - 1)]!, `seed ${seed}, case ${i}`);
-  },
-  120_000,
-);
+it.each(seeds(10))('bulk operations take the messages that their filters name, with seed %i', async seed => {
+  const cluster = await ShellCluster.formed({ seed, nodes: 1 });
+  const run = new Run(cluster, await cluster.client('node-0'));
+  await run.fill();
+  for (let i = 0; i < CASES; i++)
+    await run.check(OPERATIONS[cluster.random.integer(0, OPERATIONS.length - 1)]!, `seed ${seed}, case ${i}`);
+});
