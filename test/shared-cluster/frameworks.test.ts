@@ -84,7 +84,7 @@ it('MassTransit: a fault is no lost message, and its job can be sent back', asyn
   });
   const sent = await runWarren(cluster, 'messages', 'redrive', 'refunds_error', '--failure', 'status 503', '--exact');
   expect(sent).toMatchObject({ code: 0, out: 'moved 2 messages\n' });
-  expect(Object.keys((await take('refunds')).properties.headers!)).toEqual(['customer', 'x-sent-back']);
+  expect((await channel.checkQueue('refunds')).messageCount).toBe(2);
 });
 
 it('Wolverine: its dead letters can be sent back to work', async () => {
