@@ -1,10 +1,12 @@
-import type { Channel, ConsumeMessage, GetMessage, Options } from 'amqplib';
+import { readFileSync } from 'node:fs';
+import { type Channel, type ConsumeMessage, connect as connectAmqp, type GetMessage, type Options } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/client.ts';
 import { RheaClient } from '../harness/clients/rhea-client.ts';
 import { RawStompClient } from '../harness/clients/stomp-client.ts';
 import { runHere } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { delay, eventually } from '../harness/waiting.ts';
 
 /** Far longer than a node keeps a worker without jobs. */
@@ -152,17 +154,17 @@ describe('a node of three that stops', () => {
     const [replies, automatic] = [await worker.consume('replies'), await worker.consume('automatic', { noAck: true })];
     await worker.consume('single');
     const [singles, nextOfGroup] = [await other.consume('single'), await other.consume('grouped')];
-    const second = await worker.connection.createChannel();
+    const [second, publisher] = [await worker.connection.createChannel(), await client(0)];
 
     const node = stopping();
     await delay(QUIET_MS);
     await worker.publish('requests', { replyTo: 'replies' });
-    await worker.publish('requests', { replyTo: '/queues/polled-replies' });
+    await publisher.publish('requests', { replyTo: '/queues/polled-replies' });
     worker.channel.ack(grouped[0]!);
     for (const queue of ['replies', 'polled-replies', 'automatic', 'single']) await other.publish(queue);
     await other.publish('grouped', { headers: { group: 'one' } });
     await eventually('all messages', () => [replies, automatic, singles, nextOfGroup].every(one => one.length === 1));
-    expect(await worker.channel.get('polled-replies', { noAck: true })).not.toBe(false);
+    await eventually('the polled reply', () => worker.channel.get('polled-replies', { noAck: true }));
 
     // A consumer that begins now gets nothing, and the last reply counts as a job.
     await other.publish('asking');
@@ -261,9 +263,30 @@ describe('the only node that stops', () => {
     const late = await client(0);
     const lateJobs = await late.consume('jobs');
     await delay(QUIET_MS);
-    await late.publish('jobs');
+    await late.fill('replies', 1);
+    await worker.publish('jobs', { replyTo: 'replies' });
+    const replies = await late.consume('replies');
+    late.channel.ack(await eventually('the reply', () => replies[0]));
     await node.stopped;
     expect([jobs.length, lateJobs.length]).toEqual([2, 0]);
     expect(cutOff()).toEqual([expect.stringContaining('"stopTimeoutMs: 12s" would have covered them')]);
   });
+});
+
+it('a process waits after SIGTERM until it gets SIGINT, and logs the workers that it cuts off', async () => {
+  const server = await ServerCluster.start({ nodes: 1, configuration: 'stopTimeoutMs: 10m' });
+  try {
+    const connection = await connectAmqp(server.url('warren-0'), { clientProperties: { connection_name: 'mailer' } });
+    const channel = await connection.on('error', () => {}).createConfirmChannel();
+    await channel.assertQueue('mails', { durable: true });
+    channel.sendToQueue('mails', BODY);
+    await eventually('the job', () => channel.get('mails'));
+    const log = (): string => readFileSync(server.logFile('warren-0'), 'utf8');
+    server.kill('warren-0', 'SIGTERM');
+    await eventually('the wait', () => log().includes('waiting for running jobs'));
+    await server.stopNode('warren-0', 'SIGINT');
+    expect(log()).toMatch(/client mailer of user guest with 1 job of queue mails.*cut off.*interrupted/);
+  } finally {
+    await server.stop();
+  }
 });

@@ -283,6 +283,21 @@ function* ordinaryValues(): Generator<Criterion> {
 
   yield fact('only the web UI is probed with HTTP', service.match(/"appProtocol":"http"/g)?.length === 1);
 
+  const stopVariable = { name: 'WARREN_STOP_TIMEOUT_MS', value: '1.5min' };
+  for (const [given, time, seconds] of [
+    [{}, '30000', 652],
+    [{ config: { stopTimeoutMs: '1m30s' } }, '1m30s', 712],
+    [{ config: { stopTimeoutMs: 1_200_000 } }, '1200000', 1_822],
+    [{ env: [stopVariable] }, '30000', 712],
+    [{ terminationGracePeriodSeconds: 15 }, '10000', 15],
+    [{ terminationGracePeriodSeconds: 900 }, '30000', 900],
+  ] as const)
+    yield fact(
+      `${JSON.stringify(given)} gives stopTimeoutMs ${time}, and a grace period of ${seconds} s`,
+      has(given, 'ConfigMap', `stopTimeoutMs: ${time}\\n`) &&
+        has(given, 'StatefulSet', `"terminationGracePeriodSeconds":${seconds},`),
+    );
+
   const variablesOf = (given: object): Record<string, string> => {
     const { spec } = chartWith(given).find(({ kind }) => kind === 'StatefulSet') as unknown as {
       spec: StatefulSetSpec;

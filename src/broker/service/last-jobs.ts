@@ -4,10 +4,13 @@
  *
  * - A worker is a connection that takes messages from a queue for which `isAwaited` holds, and acknowledges them.
  * - Jobs with a lease outlast their connection, so they do not count.
- * - A job may wait for a reply, so its connection still gets the messages of its `ReplyQueues`.
+ * - A job may wait for a reply, so its connection still gets the messages of the `ReplyQueues` of the node's clients. At the only node, all
+ *   connections get them, because the consumer of the replies cannot go elsewhere.
  * - Other connections stay until the end, because a job may publish through them.
  */
 
+import { getOrCreate } from '../../lib/maps.ts';
+import type { RunningJobs } from '../session/consuming/awaited-jobs.ts';
 import { connectionName } from '../session/listing/client-listing.ts';
 import type { AwaitedWorker } from '../session/listing/node-stop.ts';
 import type { Connection } from './connection.ts';
@@ -27,10 +30,10 @@ export class LastJobs {
 
   /** Must be called regularly. Returns the workers with jobs, the most jobs first. With `mayClose`, the others are sent to other nodes. */
   check(nowMs: number, mayClose: boolean): AwaitedWorker[] {
+    const all = new Map(Array.from(this.#connections(), connection => [connection, connection.runningJobs()]));
+    holdBackJobs(all, mayClose);
     const awaited: AwaitedWorker[] = [];
-    for (const connection of [...this.#connections()]) {
-      connection.holdBackJobs();
-      const running = connection.runningJobs();
+    for (const [connection, running] of all) {
       if (running.length === 0 && !this.#workers.has(connection)) continue;
       const jobs = running.reduce((sum, { count }) => sum + count, 0);
       const before = this.#workers.get(connection);
@@ -46,4 +49,15 @@ export class LastJobs {
     }
     return awaited.sort((a, b) => b.jobs - a.jobs);
   }
+}
+
+/** Replies stop with the last job that is no reply itself, or a steady flow of them would keep the node until its deadline. */
+function holdBackJobs(all: ReadonlyMap<Connection, readonly RunningJobs[]>, mayClose: boolean): void {
+  const byVhost = new Map<string, Set<string>>();
+  for (const { request, replyQueues } of all.keys())
+    for (const name of replyQueues.names()) getOrCreate(byVhost, request.vhost, () => new Set<string>()).add(name);
+  const mayAsk = ({ queue, count }: RunningJobs): boolean => count > 0 && !byVhost.get(queue.vhost)?.has(queue.name);
+  const areForAll = !mayClose && [...all.values()].some(running => running.some(mayAsk));
+  for (const [connection, running] of all)
+    connection.holdBackJobs(areForAll || running.some(mayAsk) ? byVhost.get(connection.request.vhost) : undefined);
 }

@@ -145,7 +145,7 @@ PASSWORD_{{ sha256sum . | trunc 12 | upper }}
 {{ int64 $ms }}
 {{- end }}
 
-{{/* The preStop hook's wait and pause, the node's stopTimeoutMs, and some seconds more. */}}
+{{/* The grace period of a node's pod in seconds. */}}
 {{- define "warren.gracePeriod" -}}
 {{- $time := (include "warren.config" . | fromYaml).stopTimeoutMs -}}
 {{- range .Values.env }}{{ if and (eq .name "WARREN_STOP_TIMEOUT_MS") .value }}{{ $time = .value }}{{ end }}{{ end -}}

@@ -20,6 +20,7 @@ metadata:
     {{- end }}
 spec:
   serviceAccountName: {{ $name }}
+  # The preStop hook's wait and pause, the node's stopTimeoutMs, and some seconds more.
   terminationGracePeriodSeconds: {{ include "warren.gracePeriod" . }}
   {{- include "warren.pod" . | nindent 2 }}
   {{- with $scheduling.priorityClassName }}

@@ -1,3 +1,4 @@
+import { attempt } from '../../../lib/attempt.ts';
 import { replyToOf } from '../../../message/properties.ts';
 import { isStream } from '../../arguments/queue-type.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
@@ -28,7 +29,7 @@ export const isAwaited = (queue: QueueRecord, self: number): boolean =>
 /** The maximum number of addresses that a connection remembers. Beyond it, the one that was unused longest is forgotten. */
 const ADDRESSES_MAX = 32;
 
-/** The queues that a connection has named in `reply_to`. Its running jobs may wait for their messages. */
+/** The queues that a connection has named in `reply_to`. Running jobs may wait for their messages. */
 export class ReplyQueues {
   readonly #addresses = new Set<string>();
 
@@ -41,9 +42,11 @@ export class ReplyQueues {
     if (this.#addresses.size > ADDRESSES_MAX) this.#addresses.delete(this.#addresses.values().next().value!);
   }
 
-  /** STOMP, AMQP 1.0 and Spring put a path before the name, as in `/queue/replies`. */
-  has({ name }: QueueRecord): boolean {
-    const endings = [`/${name}`, `/${name.replaceAll('/', '%2F')}`];
-    return [...this.#addresses].some(address => address === name || endings.some(one => address.endsWith(one)));
+  /** The possible names of the queues. STOMP, AMQP 1.0 and Spring put a path before the name, as in `/queue/replies`. */
+  names(): string[] {
+    return [...this.#addresses].flatMap(address => {
+      const last = address.slice(address.lastIndexOf('/') + 1);
+      return [address, last, attempt(() => decodeURIComponent(last)) ?? last];
+    });
   }
 }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { type DevOptions, environmentOf, portsOf } from '../../../../src/cli/server/dev-nodes.ts';
 import { parseConfig } from '../../../../src/node/config/config.ts';
+import { CLOSING_MS } from '../../../../src/node/job-wait.ts';
 
 const OPTIONS: DevOptions = {
   hasChaos: false,
@@ -38,4 +39,8 @@ it('has the nodes connect to each other over loopback, because everybody can rea
 it('gives no port to two nodes', () => {
   const ports = [0, 1, 2].flatMap(i => Object.values(portsOf(i, { ...OPTIONS, hasTls: true })));
   expect(new Set(ports).size).toBe(ports.length);
+});
+
+it('leaves its nodes no time to wait for running jobs', () => {
+  expect(configOf(OPTIONS).stopTimeoutMs).toBeLessThanOrEqual(CLOSING_MS);
 });
