@@ -200,10 +200,15 @@ describe('a node of three that stops', () => {
     for (const check of ['reached-target-cluster-size', 'node-is-quorum-critical'])
       expect((await api(`health/checks/${check}`)).status).toBe(503);
 
+    // The command begins at the stopping node, and must go on at the other one.
+    const addresses = cluster.ports.slice(0, 2).map(({ grpc }) => `127.0.0.1:${grpc}`);
+    const waited = runHere(['cluster', 'members', '--wait', '--address', addresses.join()]);
+    await delay(2 * QUIET_MS);
     await cluster.nodes[0]!.stop();
     expect(node.isOver).toBe(true);
     expect(cutOff()).toEqual([expect.stringContaining('the wait was interrupted')]);
     await restart();
+    expect(await waited).toMatchObject({ code: 0, out: expect.stringContaining('You can stop any one node') });
   });
 
   it('waits for no lease, stream or temporary queue', async () => {
