@@ -253,28 +253,36 @@ describe('a node of three that stops', () => {
 
 describe('the only node that stops', () => {
   beforeAll(async () => {
-    cluster = await RunningCluster.start(1, { stopTimeoutMs: '9s' });
+    cluster = await RunningCluster.start(1, { stopTimeoutMs: '10m' });
   });
   afterAll(() => cluster.stop());
 
-  it('stays open until its deadline, and then names the time that would have been enough', async () => {
-    const worker = await client(0);
-    await worker.fill('jobs', 3);
-    await worker.channel.prefetch(2);
-    const jobs = await worker.consume('jobs');
-    await eventually('two jobs', () => jobs.length === 2);
+  it('stays open, and delivers replies to any connection', async () => {
+    const worker = await busyWorker('jobs');
     const node = stopping();
-    worker.channel.ack(jobs[0]!);
     const late = await client(0);
     const lateJobs = await late.consume('jobs');
-    await delay(QUIET_MS);
     await late.fill('replies', 1);
     await worker.publish('jobs', { replyTo: 'replies' });
     const replies = await late.consume('replies');
     late.channel.ack(await eventually('the reply', () => replies[0]));
+    await delay(QUIET_MS);
+    expect([node.isOver, late.isOpen, lateJobs.length]).toEqual([false, true, 0]);
+    worker.finish();
     await node.stopped;
-    expect([jobs.length, lateJobs.length]).toEqual([2, 0]);
-    expect(cutOff()).toEqual([expect.stringContaining('"stopTimeoutMs: 12s" would have covered them')]);
+    await cluster.restart(0, { stopTimeoutMs: '8s' });
+    expect(await (await client(0)).ready('jobs')).toBe(1);
+  });
+
+  it('names the time that would have covered the workers that its deadline cuts off', async () => {
+    const worker = await client(0);
+    await worker.fill('two', 2);
+    const jobs = await worker.consume('two');
+    await eventually('two jobs', () => jobs.length === 2);
+    const node = stopping();
+    worker.channel.ack(jobs[0]!);
+    await node.stopped;
+    expect(cutOff()).toEqual([expect.stringContaining('"stopTimeoutMs: 10s" would have covered them')]);
   });
 });
 
