@@ -34,6 +34,9 @@ const MASKED = /#+(?:[.,:]#+)*/g;
 /** In `order #17`, the sign belongs to the number. */
 const WILDCARD = /(?<=^|[.,:])#+(?=$|[.,:])/g;
 
+/** Since release 0.8.0, workers append these texts to an error: `warren/client` the first one, and `warren_celery` the others. */
+const ADDITIONS = [': ', ' (caused by ', ' (not stored as its result)'];
+
 /** Splits a reason into its numbers and ids, and the text around them. */
 function numbersIn(reason: string): { readonly numbers: string[]; readonly around: string } {
   const numbers: string[] = [];
@@ -53,9 +56,10 @@ export function reasonFilter(filter: string): (reason: string) => 'named' | 'sim
   const alike = normalizeReason(filter);
   const { numbers, around } = numbersIn(filter);
   const patterns = numbers.map(number => number.replace(WILDCARD, '*'));
+  const beginnings = ADDITIONS.map(addition => shortened(alike + addition, ALIKE_BYTES_MAX));
   return reason => {
     const group = normalizeReason(reason);
-    if (group !== alike) return group.startsWith(`${alike}: `) ? 'similar' : undefined;
+    if (group !== alike) return beginnings.some(beginning => group.startsWith(beginning)) ? 'similar' : undefined;
     if (filter === group) return 'named';
     const own = numbersIn(reason);
     const isNamed = own.around === around && own.numbers.every((number, i) => matchesPattern(number, patterns[i]!));
