@@ -103,7 +103,7 @@ it('shows settings with their units, and dates in one format', async () => {
     await go(page, hash);
     await page
       .getByRole('table', { name })
-      .getByText(/^\d\d? [A-Z][a-z]+ \d{4}, \d\d:\d\d:\d\d$/)
+      .getByText(/^\d\d? [A-Z][a-z]+ \d{4}, \d\d:\d\d:\d\d \S+$/)
       .first()
       .waitFor();
   }
