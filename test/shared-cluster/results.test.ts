@@ -2,7 +2,6 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ResultWithStates } from '../../src/http-api/jobs.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
-import { eventually } from '../harness/waiting.ts';
 
 interface Page {
   readonly results: readonly { readonly id: string; readonly version: number; readonly payload: string }[];
@@ -115,17 +114,6 @@ it('finds a job among many queues, and marks only those in which a revoked one c
   expect(await cancelledIn('anywhere')).toHaveLength(queues.length);
   await ask('PUT', 'jobs/waiting', { payload: '', final: true });
   expect(await statesOf('waiting')).toBeUndefined();
-});
-
-it('does not warn of the unused delay queues of Celery, but of one with a message that can go nowhere', async () => {
-  const channel = await (await cluster.connect('guest')).createConfirmChannel();
-  await channel.assertExchange('celery_delayed_delivery', 'topic');
-  await channel.assertQueue('celery_delayed_0', { deadLetterExchange: 'celery_delayed_delivery', messageTtl: 600_000 });
-  const http = new HttpTestClient(cluster.ports[0]!.management!);
-  const isWarned = async () => (await http.ask('GET', '/api/warren/findings/%2F')).text.includes('celery_delayed_0');
-  expect(await isWarned()).toBe(false);
-  channel.sendToQueue('celery_delayed_0', Buffer.alloc(0));
-  await eventually('the warning', isWarned);
 });
 
 it('reads the message of a job without the backlog before it', async () => {

@@ -107,7 +107,13 @@ await runAcceptance('The package for Celery', async () => {
   const installAndTest = async (name: string, python: string, source: string): Promise<Criterion[]> => [
     await install(name, python, source),
     await test(name, python, chosen),
-    ...(values.slow ? [await test(name, python, ['returned']), await test(name, python, ['redriven', 'workers'])] : []),
+    ...(values.slow
+      ? [
+          await test(name, python, ['returned']),
+          await test(name, python, ['redriven']),
+          await test(name, python, ['workers']),
+        ]
+      : []),
   ];
   try {
     const checks = await Promise.all([

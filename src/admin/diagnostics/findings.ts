@@ -62,8 +62,8 @@ class Linter {
     for (const queue of topology.queues(this.#vhost)) {
       const config = settings.of(queue);
       yield this.#unconsumed(queue, config);
-      const isUnused = isCeleryDelayQueue(queue.name) && !this.#rowOf(queue).counts?.published;
-      yield isUnused ? undefined : this.#deadLettersOf(queue, config);
+      // Dead letters that really cannot leave such a queue are reported as stuck.
+      yield isCeleryDelayQueue(queue.name) ? undefined : this.#deadLettersOf(queue, config);
     }
     for (const { name } of topology.exchanges(this.#vhost)) {
       const exchange = topology.exchange(this.#vhost, name);

@@ -34,6 +34,15 @@ async function gatewayWith(definitions: object) {
   return gateway;
 }
 
+it('does not report the delay queues that Celery declares without using them', async () => {
+  const gateway = await gatewayWith({
+    queues: ['celery_delayed_0', 'wait'].map(name => ({ name, arguments: waits(1_000, 'celery_delayed_delivery') })),
+    exchanges: [{ name: 'celery_delayed_delivery', type: 'topic', arguments: {} }],
+  });
+  const found = await findingsIn(gateway, '/', record => ({ record, counts: undefined, leader: undefined }), nextTurn);
+  expect(found).toMatchObject([{ kind: 'dead-letters-nowhere', about: { name: 'wait' } }]);
+});
+
 describe('a retry lattice', async () => {
   const gateway = await gatewayWith({
     queues: [
