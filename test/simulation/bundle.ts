@@ -16,7 +16,7 @@ export interface Patch {
 
 /** A script of the repository that runs simulations. */
 export type Program =
-  `test/standalone/simulate${'' | '-nodes' | '-redrives' | '-moves' | '-limits' | '-leases' | '-lost-ends' | '-lost-shards' | '-disasters' | '-journal' | '-read-errors' | '-reverts' | '-gate' | '-jobs' | '-services'}.ts`;
+  `test/standalone/simulate${'' | '-nodes' | '-redrives' | '-moves' | '-limits' | '-leases' | '-reads' | '-lost-ends' | '-lost-shards' | '-disasters' | '-journal' | '-read-errors' | '-reverts' | '-gate' | '-jobs' | '-services'}.ts`;
 
 /**
  * Puts a program with all it imports into one file that node runs as it is; with patches, a build of other sources. A process

@@ -87,6 +87,14 @@ export const SIMULATED: readonly Row[] = [
     full: [program('simulate-leases --seed $SEED --runs 30')],
   },
   {
+    name: 'simulate-reads',
+    shows:
+      'reads of job states among acknowledgements, expiries, handovers, partitions and a recovery, in the simulator: each answer is linearizable, and none comes without a majority',
+    paths: GUARANTEE,
+    short: [program('simulate-reads --seed $SEED --runs 5')],
+    full: [program('simulate-reads --seed $SEED --runs 100')],
+  },
+  {
     name: 'simulate-lost-ends',
     shows:
       'workers with leases outlive failovers, forced switchovers, recoveries, restores and older disks, in the simulator: no job is done, has failed, or has a step without a run of its own',

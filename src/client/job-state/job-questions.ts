@@ -20,7 +20,7 @@ import { askEarlierNode } from './earlier-nodes.ts';
 
 /** With the longest names, this number of questions still fits into a request. */
 const REQUEST_QUESTIONS_MAX = 200;
-/** Each tick sends some deferred questions again. Each of them costs a read through the log. */
+/** Each tick sends some deferred questions again. Each of them costs a read. */
 const TICK_MS = 100;
 const REPEATED_MAX = 50;
 /** The time after which a stream without questions ends, because it keeps the process alive. */

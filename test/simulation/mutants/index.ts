@@ -15,6 +15,7 @@ import type { Mutant, Quarry } from './mutant.ts';
 import { DISASTER_MUTANTS, LIMIT_MUTANTS, MOVE_MUTANTS, NODE_MUTANTS, REDRIVE_MUTANTS } from './node-mutants.ts';
 import { RAFT_MUTANTS } from './raft-mutants.ts';
 import { JOURNAL_MUTANTS, READ_ERROR_MUTANTS } from './read-error-mutants.ts';
+import { READ_MUTANTS } from './read-mutants.ts';
 import { REVERT_MUTANTS } from './revert-mutants.ts';
 import { SERVICE_MUTANTS } from './service-mutants.ts';
 import { SETTINGS_MUTANTS } from './settings-mutants.ts';
@@ -51,6 +52,7 @@ export const MUTANTS: readonly Quarry[] = [
   ...noticedBy('test/standalone/simulate-moves.ts', MOVE_MUTANTS),
   ...noticedBy('test/standalone/simulate-limits.ts', LIMIT_MUTANTS),
   ...noticedBy('test/standalone/simulate-leases.ts', LEASE_MUTANTS),
+  ...noticedBy('test/standalone/simulate-reads.ts', READ_MUTANTS),
   ...noticedBy('test/standalone/simulate-lost-ends.ts', LOST_END_MUTANTS),
   ...noticedBy('test/standalone/simulate-lost-shards.ts', LOST_SHARD_MUTANTS),
   ...noticedBy('test/standalone/simulate-disasters.ts', DISASTER_MUTANTS),
