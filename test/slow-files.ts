@@ -31,6 +31,7 @@ export const SLOW_UNITS = [
     'cluster/shard/dead-letter-sender',
     'cluster/shard/shard-stream',
     'generated',
+    'node-runtime',
     'node/directory/directory-users',
     'node/store/disk-store',
     'node/store/stored-formation',

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import {
   ARCHIVE_HASHES,
   componentOf,
@@ -31,6 +31,8 @@ const listening = once(server.stdout, 'data');
 let mirror: string;
 
 beforeAll(async () => {
+  // curl would ask the proxy of the environment for the mirror.
+  vi.stubEnv('no_proxy', '127.0.0.1');
   for (const folder of [`${FOLDER}/bin`, `v${NODE_VERSION}`]) mkdirSync(join(work, folder), { recursive: true });
   for (const file of ['bin/node', 'LICENSE']) writeFileSync(join(work, FOLDER, file), `the file ${file}`);
   execFileSync('tar', ['-czf', archive, FOLDER], { cwd: work });
@@ -38,6 +40,7 @@ beforeAll(async () => {
 });
 
 afterAll(() => {
+  vi.unstubAllEnvs();
   server.kill();
   rmSync(work, { recursive: true });
 });
