@@ -8,7 +8,7 @@ import { isIdle, type MovingQueue, movingQueues, sidesOf } from './progress.ts';
 import { reasonLines } from './reason-lines.ts';
 import { idleAmong, refusalToFinish, surplusAmong, unknownAmong } from './refusals.ts';
 import { isMeant, keyOf, listed, queuesText, queueText } from './side.ts';
-import { delayedText, ttlKindOf, waitKindsOf, waitsAmong } from './waits.ts';
+import { delayedText, isDueMuchLater, isOnlyDelayed, ttlKindOf, waitKindsOf, waitsAmong } from './waits.ts';
 
 const CHECK_MS = 2_000;
 /** RabbitMQ's counts are a few seconds old, so a queue must be empty for this time. */
@@ -88,16 +88,12 @@ async function untilEmpty(client: AdminClient, move: Move, clock: Clock): Promis
     }
     const passedMs = clock.monotonicMs() - sinceMs;
     if (open.length === 0 && passedMs >= EMPTY_MS) return undefined;
-    const isHopeless = passedMs >= STUCK_MS || open.every(queue => isDelayedBeyond(queue, clock.wallMs() + STUCK_MS));
+    const isHopeless =
+      passedMs >= STUCK_MS || open.every(queue => !isIdle(queue) && isDueMuchLater(queue, clock.wallMs()));
     if (open.length > 0 && isHopeless) return unknownAmong(queues) ?? idleAmong(queues) ?? whyStuck(open);
     await pause(clock, CHECK_MS);
   }
 }
-
-const isOnlyDelayed = ({ old }: MovingQueue): boolean => old?.messages !== 0 && old?.messages === old?.times?.delayed;
-
-const isDelayedBeyond = (queue: MovingQueue, timeMs: number): boolean =>
-  !isIdle(queue) && isOnlyDelayed(queue) && (queue.old?.times?.nextDueMs ?? 0) > timeMs;
 
 function whyStuck(open: readonly MovingQueue[]): string {
   const delayed = open.flatMap(({ old }) => (old?.times?.delayed ? [delayedText(old)] : []));

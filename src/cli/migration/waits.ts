@@ -28,6 +28,8 @@ export interface Wait {
 
 /** Later times are not shown: a TTL can be longer than a date can be. */
 const SHOWN_MS_MAX = 100 * 365 * 24 * 60 * 60_000;
+/** Far more than the minute for which `finish` waits, because the clock of the broker may be ahead. */
+const MUCH_LATER_MS = 10 * 60_000;
 
 const DELAY =
   'delayed messages move only when they are due, and block finish until then: finish when the last one is due, or delete them';
@@ -44,6 +46,13 @@ export function ttlKindOf({ old, young }: QueuePair): Exclude<WaitKind, 'delay'>
   if (old?.times?.ttlMs === undefined) return isTimer ? 'own-timer' : undefined;
   return isTimer ? 'timer' : 'expiry';
 }
+
+export const isOnlyDelayed = ({ old }: QueuePair): boolean =>
+  old?.messages !== 0 && old?.messages === old?.times?.delayed;
+
+/** Whether all messages of this queue are due long after `finish` would give up. */
+export const isDueMuchLater = (pair: QueuePair, nowMs: number): boolean =>
+  isOnlyDelayed(pair) && (pair.old?.times?.nextDueMs ?? 0) > nowMs + MUCH_LATER_MS;
 
 export function waitKindsOf(pair: QueuePair): WaitKind[] {
   const delayed = pair.old?.times?.delayed ?? 0;

@@ -3,7 +3,7 @@ import { warningsOnCelery, warningsOnWaits } from '../../../../src/cli/migration
 import { nextForAll, nextStep } from '../../../../src/cli/migration/progress.ts';
 import { expirySettings } from '../../../../src/cli/migration/queue-settings.ts';
 import type { SideQueue } from '../../../../src/cli/migration/side.ts';
-import { waitKindsOf, waitsAmong } from '../../../../src/cli/migration/waits.ts';
+import { isDueMuchLater, waitKindsOf, waitsAmong } from '../../../../src/cli/migration/waits.ts';
 
 const TTL = { 'x-message-ttl': 60_000 };
 const DLX = { 'x-dead-letter-exchange': '' };
@@ -69,4 +69,9 @@ it('plan also names timers that are empty, and the revocations of Celery', () =>
   expect(rows).toEqual([{ item: "queue 'q' in vhost '/'", verdict: 'last', why: expect.stringMatching(/empty now/) }]);
   const definitions = { exchanges: [{ vhost: 'shop', name: 'celery.pidbox' }] };
   expect([undefined, 'shop', '/'].map(only => warningsOnCelery(definitions, only).length)).toEqual([1, 1, 0]);
+});
+
+it("gives up at once only on delayed messages that are not due soon, even if the broker's clock is minutes ahead", () => {
+  const isLaterAt = (nowMs: number, delayed = 3): boolean => isDueMuchLater({ old: queue({}, { delayed }) }, nowMs);
+  expect([isLaterAt(-3_600_000), isLaterAt(-3_600_000, 2), isLaterAt(-180_000)]).toEqual([true, false, false]);
 });
