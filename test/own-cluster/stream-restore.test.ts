@@ -74,7 +74,7 @@ it('translates the stored offsets of a truncated stream, so that no reader skips
   expect(await storedBy('middle')).toEqual({ code: Code.ok, value: 0 });
 });
 
-it('keeps the times of a stream, warns of those beyond its max-age, and says where the backup is from', async () => {
+it('keeps the times of a stream, and says where the backup is from', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'warren-times-'));
   let cluster = await ServerCluster.start({ nodes: 1 });
   onTestFinished(async () => {
@@ -96,21 +96,13 @@ it('keeps the times of a stream, warns of those beyond its max-age, and says whe
     const body = { until: new Date(timeMs).toISOString(), dry_run: true };
     return ((await api('POST', `warren/queues/%2F/${STREAM}/replay`, body)) as { readonly messages: number }).messages;
   };
-  const declare = (name: string, age: string) =>
-    api('PUT', `queues/%2F/${name}`, {
-      durable: true,
-      arguments: { 'x-queue-type': 'stream', 'x-max-age': age },
-    });
 
-  await declare(STREAM, '7D');
+  await api('PUT', `queues/%2F/${STREAM}`, { durable: true, arguments: { 'x-queue-type': 'stream' } });
   await publish(STREAM);
   const betweenMs = Date.now() + 100;
   await eventually('the time between the messages', () => Date.now() > betweenMs + 100);
   await publish(STREAM);
-  await declare('short', '1h');
-  await publish('short');
-  const expiredMs = Date.now() + 1_100;
-  expect(await warren('backup', 'running')).toMatchObject({ code: 0, out: expect.stringMatching(/^3 messages/) });
+  expect(await warren('backup', 'running')).toMatchObject({ code: 0, out: expect.stringMatching(/^2 messages/) });
   const madeByMs = Date.now();
   await cluster.stopNode(cluster.nodes[0]!.name, 'SIGTERM');
   await runHere([
@@ -122,20 +114,20 @@ it('keeps the times of a stream, warns of those beyond its max-age, and says whe
   await cluster.stop();
 
   cluster = await ServerCluster.start({ nodes: 1 });
-  await api('PUT', 'policies/%2F/short', { pattern: '^short$', definition: { 'max-age': '1s' } });
-  await eventually('the max-age to pass', () => Date.now() > expiredMs);
+  const afterMs = madeByMs + 100;
+  await eventually('a time after the backup', () => Date.now() > afterMs + 100);
   const running = await warren('restore', 'running');
-  expect(running).toMatchObject({ code: 0, error: expect.stringMatching(/^warning: streams have deleted 1 message /) });
+  expect(running.code).toBe(0);
   const [, id, madeAt] = /is a backup of the cluster '\w+' with the id (\w+), made at (\S+)\n/.exec(running.out)!;
   expect(Date.parse(madeAt!)).toBeGreaterThan(betweenMs - 1_000);
   expect(Date.parse(madeAt!)).toBeLessThan(madeByMs);
   expect(await countBefore(betweenMs)).toBe(1);
 
-  for (const name of [STREAM, 'short']) await api('DELETE', `queues/%2F/${name}`);
+  await api('DELETE', `queues/%2F/${STREAM}`);
   expect((await warren('restore', 'stopped')).out).toMatch(
     new RegExp(`with the id ${id}, made at \\S+ from the data directory`),
   );
   expect(await countBefore(betweenMs)).toBe(1);
   expect((await warren('restore', 'running', '--queue', STREAM)).out).toContain(`with the id ${id}, made at ${madeAt}`);
-  expect(await countBefore(expiredMs)).toBe(2);
+  expect(await countBefore(afterMs)).toBe(2);
 });

@@ -20,7 +20,6 @@ import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
 import { failed } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';
 import { ownTimeOf, validTime } from '../../message/delivery-time.ts';
 import {
@@ -298,16 +297,7 @@ class MessageStorer {
     const stored = results.filter(result => result.ok && result.value !== 'full').length;
     this.#note(queue.vhost, queue.name, stored);
     const failure = results.filter(result => !result.ok).find(result => !hasExpired(result));
-    const tooOld = this.#countTooOld(queue, messages);
-    return failure ?? { ok: true, value: { stored, refused: messages.length - stored, tooOld } };
-  }
-
-  #countTooOld(queue: QueueRecord, messages: readonly EarlierMessage[]): number {
-    const { gateway, clock } = this.#deps;
-    const maxAgeMs = gateway.settings.of(queue).stream?.maxAgeMs;
-    if (maxAgeMs === undefined || gateway.version < VERSIONS.v1_0_0) return 0;
-    const nowMs = clock.wallMs();
-    return messages.filter(({ arrivedMs }) => arrivedMs !== undefined && arrivedMs + maxAgeMs <= nowMs).length;
+    return failure ?? { ok: true, value: { stored, refused: messages.length - stored } };
   }
 
   async #storeSingle(place: BackupLocation, messages: EarlierMessage[], single: SingleQueue): Promise<Result<Stored>> {

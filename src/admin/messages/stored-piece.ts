@@ -56,6 +56,4 @@ export interface Stored {
   readonly refused: number;
   /** Only in the restore of a single queue: an earlier one has stored them. */
   readonly skipped?: number;
-  /** The stored messages that are older than the maximum age of their stream. */
-  readonly tooOld?: number;
 }

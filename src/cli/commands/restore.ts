@@ -20,7 +20,7 @@ import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type OpenBackup, withBackup } from '../lib/backup-file.ts';
 import { checkBackup, countText, type Document, percentText, reportGaps } from '../lib/backup-records.ts';
-import { type Command, complain, EXIT_OK, EXIT_PARTLY, inform, print, printLines } from '../lib/command.ts';
+import { type Command, complain, EXIT_OK, EXIT_PARTLY, print, printLines } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
 import { exchangesOf } from './backup.ts';
 import { restoreQueue } from './restore-queue.ts';
@@ -62,7 +62,7 @@ async function restoreAll(backup: OpenBackup, flags: Given['flags']): Promise<nu
       throw new WrongInput(
         `a backup is restored into an empty cluster, and this one has ${content}; nothing was changed`,
       );
-    let [messages, refused, tooOld] = [0, 0, 0];
+    let [messages, refused] = [0, 0];
     const definitions = new OpenImport(client);
     await withProgress(async show => {
       const progress: RestoreProgress = {
@@ -74,7 +74,6 @@ async function restoreAll(backup: OpenBackup, flags: Given['flags']): Promise<nu
       for await (const answer of client.converse('storeMessages', requests)) {
         messages += Number(answer.messageCount);
         refused += Number(answer.refused);
-        tooOld += Number(answer.tooOld);
       }
     });
     print(`${countText(messages)} and the definitions of ${backup.name} were restored\n`);
@@ -82,10 +81,6 @@ async function restoreAll(backup: OpenBackup, flags: Given['flags']): Promise<nu
     for (const text of definitions.unsupported) complain(text);
     if (refused > 0)
       complain(`${countText(refused)} could not be restored, because their queues are full or have expired`);
-    if (tooOld > 0)
-      inform(
-        `warning: streams have deleted ${countText(tooOld)} again, because their max-age has passed; with --queue, a stream gets all its messages as new ones`,
-      );
     reportGaps(backup, gaps);
     return refused + gaps.length + definitions.unsupported.length === 0 ? EXIT_OK : EXIT_PARTLY;
   });

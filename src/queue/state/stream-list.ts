@@ -1,13 +1,23 @@
+import type { QueueId } from '../../lib/ids.ts';
+import type { QueueConfig } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { type StreamOffset, startTimeOf } from '../commands/stream-offset.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { MessageList } from './message-list.ts';
+import type { QueueTotals } from './queue-totals.ts';
 
 /**
  * The messages of a stream, which stay after delivery until its limits drop them. All from `head` on are ready, and each consumer has a
  * cursor.
  */
 export class StreamList extends MessageList {
+  readonly #stream: { readonly totals: QueueTotals | undefined };
+
+  constructor(stream: { readonly id: QueueId; readonly totals: QueueTotals | undefined }, config: QueueConfig) {
+    super(stream.id, config);
+    this.#stream = stream;
+  }
+
   /** The time of arrival. Shard time never goes back. */
   override timeOf(nowMs: number): number {
     return nowMs;
@@ -17,18 +27,24 @@ export class StreamList extends MessageList {
     return super.head - this.bundled;
   }
 
-  /** The stream drops its first message at the maximum age, or at once if the stream is too large. */
+  /**
+   * The stream drops its first message at the maximum age, or at once if the stream is too large. The age of a restored message counts from
+   * the restore, so that an old backup is still of use.
+   */
   override get frontExpiryMs(): number {
     const { maxAgeMs = NEVER, maxBytes, maxMessages } = this.config.stream!;
+    const restoredMs = this.#stream.totals?.restoredMs ?? 0;
     if (this.bundled > 0) {
       const { count, bytes, timeMs } = this.bundles!.oldest;
       // Several messages are dropped together only if the last of them would be, whatever its size.
       if (maxBytes !== undefined && this.readyBytes - (count > 1 ? bytes - 1 : 0) > maxBytes) return 0;
-      return maxMessages !== undefined && this.ready - count >= maxMessages ? 0 : timeMs + maxAgeMs;
+      return maxMessages !== undefined && this.ready - count >= maxMessages
+        ? 0
+        : Math.max(timeMs, restoredMs) + maxAgeMs;
     }
     if (maxBytes !== undefined && this.readyBytes > maxBytes && this.ready > 1) return 0;
     if (maxMessages !== undefined && this.ready > maxMessages) return 0;
-    return super.frontExpiryMs + maxAgeMs;
+    return Math.max(super.frontExpiryMs, restoredMs) + maxAgeMs;
   }
 
   override isShared({ storage }: ReferenceChunk, slot: number): boolean {

@@ -120,11 +120,10 @@ export function storeMessages(management: Management) {
       request.singleQueue,
     );
     if (!result.ok) return { ok: false, error: fromBrokerError(result.error) };
-    const { stored, refused, skipped, tooOld = 0 } = result.value;
+    const { stored, refused, skipped } = result.value;
     const answer = {
       messageCount: BigInt(stored),
       refused: BigInt(refused),
-      tooOld: BigInt(tooOld),
       hasJobStates,
       ...(skipped !== undefined && { skipped: BigInt(skipped) }),
     };

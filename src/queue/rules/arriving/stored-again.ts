@@ -2,6 +2,8 @@ import { VERSIONS } from '../../../lib/versions.ts';
 import { NEVER_FAILED } from '../../commands/limits.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
+import { arrivalMs } from '../remembering/history-copies.ts';
 import { allowSurplus } from './length-limit.ts';
 
 /** Continues the past of the arriving message, which an operator, a task or a backup has stored again at `position`. */
@@ -18,13 +20,18 @@ export function continuePast(state: ShardState, queue: QueueState, position: num
   if (!hasFailed) storage.pardonColumn()[slot] = 1;
 }
 
-/** The shard time that a stream stores with the arriving message of a backup. Times in a stream never go back, and none is in the future. */
-export function restoredArrivalMs(state: ShardState, { id, messages }: QueueState): number {
+/**
+ * Returns the shard time that a stream stores with the arriving message of a backup. Times in a stream never go back, and none is in the
+ * future. The maximum age begins again.
+ */
+export function restoreArrival(state: ShardState, stream: QueueState): number {
+  const { id, messages } = stream;
   const { publishedMs } = state.arriving;
   // The history of a restored queue begins now.
   if (publishedMs === 0 || state.version < VERSIONS.v1_0_0 || !state.queues.has(id)) return state.timeMs;
-  const last = messages.tail - 1;
-  const chunk = last < messages.firstReady ? undefined : messages.chunkOfHeld(last);
-  const lastMs = chunk === undefined ? 0 : chunk.storage!.times![chunk.slotOf(last)]!;
+  state.tracker.touch(stream);
+  state.totalsOf(stream).restoredMs = Math.floor(state.timeMs);
+  scheduleDeadline(state, stream);
+  const lastMs = messages.ready === 0 ? 0 : arrivalMs(messages, messages.tail - 1);
   return Math.min(Math.max(lastMs, state.dayTimes.adopt(state.tracker, publishedMs)), state.timeMs);
 }

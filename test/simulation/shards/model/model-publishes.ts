@@ -291,6 +291,7 @@ export class ModelPublishes {
   #restoredMs(queue: ModelQueue, publishedMs: number): number {
     const { timeMs, version, dayTimes } = this.#queues;
     if (!isStream(queue) || publishedMs === 0 || version < VERSIONS.v1_0_0) return timeMs;
+    queue.totals.restoredMs = Math.floor(timeMs);
     return Math.min(timeMs, Math.max(queue.ready.at(-1)?.cameMs ?? 0, dayTimes.adopt({ touch() {} }, publishedMs)));
   }
 

@@ -19,7 +19,7 @@ export function mustDrop(queue: ModelQueue, timeMs: number): boolean {
   const last = oldest.at(-1);
   if (last === undefined) return false;
   const left = queue.ready.length - oldest.length;
-  if (maxAgeMs !== undefined && last.cameMs + maxAgeMs <= timeMs) return true;
+  if (maxAgeMs !== undefined && Math.max(last.cameMs, queue.totals.restoredMs) + maxAgeMs <= timeMs) return true;
   if (maxMessages !== undefined && left >= maxMessages) return true;
   if (maxBytes === undefined || left === 0) return false;
   // Without its table, the shard knows only that the last message of a bundle is not empty.

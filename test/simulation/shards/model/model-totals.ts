@@ -38,6 +38,8 @@ export class ModelTotals {
   workedMs = 0;
   /** See `QueueTotals`; what the machine tells of it is in `HistoryView`. */
   cutMs = 0;
+  /** See `QueueTotals`. */
+  restoredMs = 0;
 
   constructor(deadLettersBefore: number) {
     this.lettersBefore = deadLettersBefore;
@@ -71,7 +73,7 @@ const presentIn = ({ config, ready, delayed, suspects, consumers }: ModelQueue):
 
 export function compareTotals(machine: ShardMachine, queue: ModelQueue): string | undefined {
   const traffic = machine.queueTraffic(queue.id)!;
-  const { published, leftBefore, lettersBefore, cutMs: _, ...counted } = queue.totals;
+  const { published, leftBefore, lettersBefore, cutMs: _, restoredMs: __, ...counted } = queue.totals;
   if (traffic.published !== published) return `${traffic.published} messages came, but should be ${published}`;
   if (machine.version < VERSIONS.queueTotals) return undefined;
   const found = { ...traffic, ...machine.queueEndings(queue.id)! };

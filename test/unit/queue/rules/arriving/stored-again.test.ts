@@ -143,11 +143,12 @@ it('replaces the message from which it was made, but no later one', () => {
   expect(rest(driver)).toEqual(['a3']);
 });
 
+const restored =
+  (publishedMs: number | undefined): Write =>
+  out =>
+    writeEnqueue(out, [QUEUE], { ...message('a'), publishedMs, again: { deliveryCount: 0, isAboveLimit: true } });
+
 it('a stream keeps the times of restored messages, in their order and not in the future', () => {
-  const restored =
-    (publishedMs: number | undefined): Write =>
-    out =>
-      writeEnqueue(out, [QUEUE], { ...message('a'), publishedMs, again: { deliveryCount: 0, isAboveLimit: true } });
   const driver = queueWith({ stream: {} });
   driver.waitedMs = 9_000;
   const nowMs = driver.index + driver.waitedMs;
@@ -155,4 +156,22 @@ it('a stream keeps the times of restored messages, in their order and not in the
   checkInvariants(driver.machine);
   const stream = driver.machine.streamView(QUEUE)!;
   expect([0, 1, 2, 3, 4].map(offset => stream.messageAt(offset).arrivedMs)).toEqual([100, 300, 300, nowMs, nowMs]);
+});
+
+it('the max-age of restored messages counts from the restore, also after a restart', () => {
+  const driver = queueWith({ stream: { maxAgeMs: 1_000 } });
+  const countAt = (waitedMs: number): number => {
+    driver.waitedMs = waitedMs;
+    driver.apply();
+    checkInvariants(driver.machine);
+    return driver.machine.queueCounts(QUEUE)!.ready;
+  };
+  countAt(9_000);
+  driver.run(ALICE, restored(100));
+  expect(countAt(9_400)).toBe(1);
+  driver.run(ALICE, restored(8_900));
+  expect(countAt(10_200)).toBe(2);
+  driver.run(ALICE, enqueue('new'));
+  driver.restore();
+  expect([countAt(10_300), countAt(10_500), countAt(11_300)]).toEqual([3, 1, 0]);
 });
