@@ -30,13 +30,15 @@ import { replicate, sendHeartbeats } from './replication.ts';
  *   (Raft figure 8). A new leader therefore appends an empty entry, whose commit includes all earlier ones.
  * - A leader never overwrites its own log.
  * - A leader that hears no majority steps down, so that clients turn to another one. A leader whose disk hangs transfers
- *   its leadership, and steps down if that fails. It stays if the others are no faster, because no successor would do better.
+ *   its leadership, and steps down if that fails. A slow disk is no reason to leave if the others are no faster.
  * - A read without an entry is answered only when a majority has confirmed the leadership after the read arrived.
  */
 
 const NOTHING = new Uint8Array(0);
 /** A write hangs if it takes this many times as long as its commit. Equal disks differ by two, because a write may wait for the one before. */
 const HANG_FACTOR = 4;
+/** After 30 seconds, a write hangs whatever the others do. They may be unable to commit only because one of them needs entries from this disk. */
+const HANG_TICKS_MAX = 600;
 
 /** Leads after an election. The first entry of the term is empty; its commit also commits the entries of earlier terms (Raft 5.4.2, 8). */
 export function becomeLeader(core: Core): void {
@@ -250,9 +252,12 @@ function mayStayLeader(core: Core, leadership: Leadership, wasTransferring: bool
 }
 
 /** Whether a write has waited for an election timeout, and far longer than the other voters have needed to commit it without this disk. */
-function diskHangs({ pendingWrites: [oldest], ticks, options }: Core): boolean {
-  if (oldest?.commitTicks === undefined) return false;
-  return ticks - oldest.takenAt > Math.max(options.electionTimeoutTicks, HANG_FACTOR * oldest.commitTicks);
+function diskHangs({ id, memberships, pendingWrites: [oldest], ticks, options }: Core): boolean {
+  if (oldest === undefined) return false;
+  const { takenAt, commitTicks = HANG_TICKS_MAX } = oldest;
+  const allowedTicks = Math.max(options.electionTimeoutTicks, Math.min(HANG_FACTOR * commitTicks, HANG_TICKS_MAX));
+  if (ticks - takenAt <= allowedTicks) return false;
+  return membersOf({ ...memberships.current, learners: [] }).some(voter => voter !== id);
 }
 
 /** Begins a leadership transfer (thesis 3.10). Proposals are refused until the target has all entries and campaigns. */

@@ -353,6 +353,24 @@ describe('a leader', () => {
     expect(raft.acceptsProposals).toBe(false);
   });
 
+  it('leaves after 30 seconds if the others cannot commit, because one of them may need entries from its disk (R10)', () => {
+    const { raft, pass } = writingLeader();
+    raft.step(accepted(TWO, 2, 2));
+    pass(600 / DEFAULT_OPTIONS.electionTimeoutTicks);
+    expect(raft.acceptsProposals).toBe(true);
+    pass(2);
+    expect(raft.role).toBe('follower');
+  });
+
+  it('stays with a disk that hangs if it is the only voter', () => {
+    const raft = newRaft({ membership: ALONE });
+    raft.campaign('preferred');
+    raft.writeCompleted(raft.takeReady()!.write!.number);
+    raft.takeReady();
+    for (let tick = 0; tick < 1_000; tick++) raft.tick();
+    expect([raft.role, raft.term]).toEqual(['leader', 2]);
+  });
+
   it('probes a peer that it never heard where its log is, also when the peer was gone and came back', () => {
     const compacted = {
       base: { term: 1, index: 10 },
