@@ -297,7 +297,8 @@ export class MqttSession {
     const { received, sent } = this.#hasBegun
       ? { received: this.publisher.unreleased(), sent: this.deliveries.unfinished() }
       : this.#queue.unfinished;
-    if (received.length === 0 && sent.length === 0) return;
+    // A note that a slow node has stored meanwhile is outdated. A second note, even an empty one, keeps the next connection from using it.
+    if (received.length === 0 && sent.length === 0 && !(this.#hasBegun && this.#queue.hasUnfinished)) return;
     const left = await this.#queue.leave({ received, sent });
     if (left.ok) this.deliveries.settle(ofGroups);
   }

@@ -4,12 +4,14 @@ import { generate, type Packet, parser } from 'mqtt-packet';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { MqttServer } from '../../../src/protocols/mqtt/mqtt-server.ts';
+import { sessionName } from '../../../src/protocols/mqtt/subscriptions/session-queue.ts';
 import { connectionRoom } from '../../harness/clients/connection-room.ts';
 import { CONNECT } from '../../harness/clients/mqtt-client.ts';
 import { seeds } from '../../harness/runs.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 const ATTEMPTS = 25;
+const QUEUE = sessionName('till');
 
 /** A connection of the client `till` to a server, without a socket. It acknowledges nothing. */
 class Till {
@@ -17,7 +19,7 @@ class Till {
   readonly #stream: Duplex;
   readonly #version: 4 | 5;
 
-  constructor(server: MqttServer, protocolVersion: 4 | 5, expirySeconds = 3_600) {
+  constructor(server: MqttServer, protocolVersion: 4 | 5, expirySeconds = 3_600, clean = false) {
     this.#version = protocolVersion;
     const parsing = parser({ protocolVersion }).on('packet', packet => this.packets.push(packet));
     const stream = new Duplex({
@@ -30,7 +32,7 @@ class Till {
     });
     this.#stream = stream;
     server.acceptStream(Object.assign(stream, { resetAndDestroy: () => stream.destroy() }), new Socket());
-    const login = { clientId: 'till', clean: false, username: 'guest', password: Buffer.from('guest') };
+    const login = { clientId: 'till', clean, username: 'guest', password: Buffer.from('guest') };
     this.send({ ...CONNECT, ...login, protocolVersion, properties: { sessionExpiryInterval: expirySeconds } });
   }
 
@@ -99,4 +101,43 @@ it('a session that has expired is absent', async () => {
   first.drop();
   await world.run(4_000);
   expect((await connect()).all('connack')).toMatchObject([{ sessionPresent: false }]);
+});
+
+it('an outdated note of unfinished exchanges drops no new message', async () => {
+  const { cluster, world, connect, first } = await scene(1, 4);
+  const client = await cluster.client('node-1');
+  const bindings = () => {
+    const found = client.session.bindings(QUEUE);
+    return found.ok ? found.value : [];
+  };
+  await client.declare('audit');
+  await client.bind('audit', 'amq.topic', 'sale');
+  const sale = { cmd: 'publish', topic: 'sale', payload: 'x', qos: 2, messageId: 5 };
+  first.send(sale);
+  await world.until('PUBREC', () => first.all('pubrec').length > 0);
+  first.drop();
+  await world.until('the note', () => bindings().length === 2);
+  const note = bindings().find(({ routingKey }) => routingKey !== 'pay')!;
+  const second = await connect();
+  second.send({ cmd: 'pubrel', messageId: 5 });
+  await world.run(500);
+  // An attempt to connect on a slow node has taken the note, and puts it back only now.
+  await client.answer('bind', client.session.bindQueue(note));
+  second.drop();
+  await world.run(500);
+  (await connect()).send(sale);
+  await world.run(500);
+  expect(await client.count('audit')).toBe(2);
+});
+
+it('a user who may only publish connects, and leaves the session of its client id alone', async () => {
+  const { cluster, world, servers, first } = await scene(1, 4);
+  first.drop();
+  const client = await cluster.client('node-1');
+  const permissions = { user: 'guest', vhost: '/', configure: '^$', write: '.*', read: '^$' };
+  await client.answer('permit', client.gateway.changeAccess({ kind: 'set-permissions', ...permissions }));
+  const till = new Till(servers[0]!, 4, 0, true);
+  await world.run(1_000);
+  expect(till.all('connack')).toMatchObject([{ returnCode: 0 }]);
+  expect(client.session.queueId(QUEUE)).toBeDefined();
 });

@@ -89,7 +89,8 @@ export class SessionQueue {
   async open(isClean: boolean): Promise<Result<readonly Subscription[] | undefined>> {
     const { session } = this.#deps;
     const name = sessionName(this.#options.clientId);
-    const before = session.queueId(name);
+    // A user who may not read the session neither continues nor deletes it.
+    const before = session.bindings(name).ok ? session.queueId(name) : undefined;
     if (isClean && before !== undefined) {
       const deleted = await session.deleteQueue({ name, ifUnused: false, ifEmpty: false });
       if (!deleted.ok) return deleted;
@@ -134,6 +135,12 @@ export class SessionQueue {
       if (noted.ok) this.#identity = identity;
     }
     return this.#identity;
+  }
+
+  /** Whether unfinished exchanges are stored, as this node knows it now. */
+  get hasUnfinished(): boolean {
+    const bindings = this.#deps.session.bindings(this.#name!);
+    return bindings.ok && bindings.value.some(({ routingKey }) => routingKey === UNFINISHED_KEY);
   }
 
   /** Stores unfinished exchanges for the next connection. */
