@@ -69,7 +69,8 @@ export function readDefinitionsFile(
   for (const [name, variable] of Object.entries(passwordVariables)) {
     const entries = users.filter(user => user.name === name);
     if (entries.length === 0) return refused(`${path} has no user '${name}', whom "passwordVariables" names`);
-    const inFile = readVariableFile(variable, environment);
+    // The variable has priority, because start scripts fill it from a file that they name in the same way.
+    const inFile = environment[variable] ? succeeded(undefined) : readVariableFile(variable, environment);
     if (!inFile.ok) return refused(`${path} needs the password of user '${name}': ${inFile.error}`);
     const password = withoutLineBreak(inFile.value ?? environment[variable] ?? '');
     if (password === '') return refused(`${path} needs the password of user '${name}' in the variable ${variable}`);

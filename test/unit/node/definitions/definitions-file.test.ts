@@ -29,6 +29,16 @@ it('takes the password of a user from a variable, and a new one changes only tha
   expect(after!.map(({ hash }, i) => hash === before![i]!.hash)).toEqual([false, true]);
 });
 
+it('takes the password from the file that a variable names, unless the variable itself is set', () => {
+  const SHOP_FILE = join(folder, 'password');
+  writeFileSync(SHOP_FILE, 'in a file\n');
+  const passwords = [undefined, 'given'].map(SHOP => {
+    const file = readDefinitionsFile({ definitionsFile, passwordVariables: { ada: 'SHOP' } }, { SHOP, SHOP_FILE });
+    return file.ok ? file.value.entries[1]!.definition : file.error;
+  });
+  expect(passwords).toMatchObject(['in a file', 'given'].map(clear => ({ password: { clear } })));
+});
+
 it('refuses an empty variable, which would remove the password, and a user who is not in the file', () => {
   for (const password of [undefined, '', '\n'])
     expect(read(password)).toMatchObject({ error: expect.stringContaining('in the variable SHOP') });
