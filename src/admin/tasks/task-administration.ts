@@ -56,6 +56,7 @@ const EVENTS: Readonly<Record<string, AuditEventName>> = {
 const TASKS_MAX = 100;
 const REMEMBERED_MS = 86_400_000;
 const CHECK_MS = 10;
+const CATCHING_UP_MS = 10_000;
 const NOT_YET = 'no node works on it yet';
 
 /** Starts, lists and stops tasks. */
@@ -81,6 +82,8 @@ export class TaskAdministration {
     const event = EVENTS[order.kind];
     const { queue: object, to, total: messages } = order;
     if (event !== undefined) this.#deps.by?.did({ event, vhost, object, to, messages });
+    // Group 0 answers without waiting for a node that has no routing lease (R2), and this node may be one.
+    await until(clock, () => taskOf(gateway.parameters, place), { forMs: CATCHING_UP_MS, everyMs: CHECK_MS });
     ordered();
     return { ok: true, value: place };
   }

@@ -7,7 +7,7 @@ import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { type FieldValues, fields, flag, optional, text, texts, usually, whole } from '../requests/fields.ts';
-import { notFound, refusalOf } from '../requests/refusal.ts';
+import { notFound, refusalOf, unavailable } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { findQueue } from './queues.ts';
@@ -74,7 +74,7 @@ export async function begun(
   { id, missing }: { readonly id: string; readonly missing?: readonly string[] },
 ) {
   const task = (await management.tasks.list()).find(one => one.id === id);
-  if (task === undefined) throw notFound(`bulk operation '${id}'`);
+  if (task === undefined) throw unavailable(`bulk operation '${id}' has begun, but this node does not list it yet`);
   return { ...ok({ ...taskJson(task), missing }), status: 201, headers: { location: `/api/warren/jobs/${id}` } };
 }
 

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { beforeEach, expect, it } from 'vitest';
 import { TaskAdministration } from '../../../../src/admin/tasks/task-administration.ts';
 import { endTask, forgetTask, type TaskKey } from '../../../../src/service-definitions/task.ts';
@@ -55,6 +56,20 @@ it('a task is seen while it runs, while it stops, and when it has ended', async 
   expect(await tasks.list()).toEqual([]);
   expect(gateway.parameters.list()).toEqual([]);
   expect(await tasks.stop('1')).toMatchObject({ ok: false });
+});
+
+it('a node that is behind answers a start only when it lists the task', async () => {
+  const change = gateway.changeParameter.bind(gateway);
+  let catchUp!: () => Promise<unknown>;
+  gateway.changeParameter = async command => {
+    catchUp = () => change(command);
+    return { ok: true, value: undefined };
+  };
+  const listed = start().then(ids);
+  await setImmediate();
+  await catchUp();
+  gateway.clock.advance(1_000);
+  expect(await listed).toEqual(['1']);
 });
 
 it('a task that ends while its node is asked has ended', async () => {
