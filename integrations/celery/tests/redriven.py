@@ -128,6 +128,15 @@ class Revoked(Redriven):
             [line] = logs.output
             self.assertIn("Task payments is not cancelled", line)
 
+    def test_a_task_that_stays_in_a_dead_letter_target_gets_a_warning(self):
+        self.open(result_backend="disabled")
+        self.vhost.declare("later", {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "celery"})
+        self.s("now").apply_async(task_id="waits")
+        with self.assertLogs("warren_celery") as logs:
+            self.app.control.revoke("waits")
+        self.assertIn("task waits is revoked: it is not cancelled", logs.output[0])
+        self.assertEqual(self.vhost.states("waits")[0]["state"], "waiting")
+
 
 class EarlierReleases(Redriven):
     def test_their_workers_share_tasks_with_new_ones(self):
