@@ -338,9 +338,11 @@ function* review(): Generator<Criterion> {
     plantedIn(JSON.stringify(chartWith({ ...all, ...given }).filter(({ kind }) => kind !== 'Secret')));
   const sections = Object.assign({}, ...Object.entries(settings).map(([path, value]) => nested(path, value)));
   yield without(
-    'only Secrets have the secrets of the settings',
-    ...[settings, sections].flatMap(config => openIn({ config })),
+    'with secretFiles, only Secrets have the secrets of the settings',
+    ...[settings, sections].flatMap(config => openIn({ config, secretFiles: true })),
   );
+  const kept = JSON.stringify(chartWith({ config: settings }).filter(({ kind }) => kind === 'ConfigMap'));
+  yield fact('without it, the ConfigMap keeps them for pods of the chart 0.8.0', plantedIn(kept).length > 0);
 
   const { data } = chartWith({ config: settings }).find(({ kind }) => kind === 'Secret') as unknown as { data: object };
   const variables = Object.entries(data).map(([name, value]) => [name, atob(value)]);

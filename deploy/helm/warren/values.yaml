@@ -37,7 +37,7 @@ secretFiles: false
 # Settings of each node, as `warren help configuration` lists them. A change restarts the nodes one after the other.
 # The secret, the first user, the name and zone of a node, and `tls` below take precedence.
 # Do not change port numbers: the services and probes use the default ones, and the probes need the port for metrics.
-# Passwords, tracing.headers and URLs with a login are moved into a Secret. To keep a password out of your values, too, set its variable in `env`.
+# A password here is copied into a ConfigMap, unless secretFiles is set. To keep it out of your values, too, set its variable in `env`.
 config: {}
 # The time after which Kubernetes kills a pod that stops. It also limits config.stopTimeoutMs, for which the chart's default is 30s.
 # Default: ten minutes, in which the cluster may still need the node, and stopTimeoutMs.

@@ -1,4 +1,4 @@
-{{/* How secrets reach the containers: as variables, or with `secretFiles` as files. No other object than a Secret contains one. */}}
+{{/* How secrets reach the containers: as variables, or with `secretFiles` as files. With `secretFiles`, only Secrets contain one. */}}
 
 {{/*
 Moves the secrets of a section of the settings into a dict, by their variables. Arguments: the section, its path with a final dot, and the dict.
@@ -31,10 +31,13 @@ A value that the node would read differently from a variable stays.
 {{- end -}}
 {{- end }}
 
-{{/* The configuration file without its secrets. */}}
+{{/*
+The configuration file for the ConfigMap. By default it keeps its secrets: a pod of an earlier chart that restarts during an upgrade reads
+the new ConfigMap, and has no other source.
+*/}}
 {{- define "warren.openConfig" -}}
 {{- $config := include "warren.config" . | fromYaml -}}
-{{- include "warren.takeSecrets" (list $config "" dict) -}}
+{{- if .Values.secretFiles }}{{ include "warren.takeSecrets" (list $config "" dict) }}{{ end -}}
 {{ toYaml $config }}
 {{- end }}
 
