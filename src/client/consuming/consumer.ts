@@ -435,7 +435,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     const unsaved = this.#unsaved;
     return {
       cancellations: new Cancellations(this.#broker, this.#queue),
-      isSure: () => lease?.isSure !== false,
+      isSure: hold => lease?.isSureOf(hold) !== false,
       settle: (hold, settled) => {
         if (this.#stream === stream) return this.#settle(hold, settled);
         this.#orphanEnded();

@@ -21,8 +21,8 @@ const NOT_RENEWED = 'no node has renewed the lease in time';
 /** The stream of a delivery, or the lease that has outlasted it. */
 export interface Holder {
   readonly cancellations: Cancellations;
-  /** Whether the client has heard from a node so recently that the queue cannot have given its messages to another. */
-  isSure(): boolean;
+  /** Whether the client has heard from a node so recently that the queue cannot have given the message to another. */
+  isSure(hold: Hold): boolean;
   /** Returns false if the settlement has no effect, because the message is settled, or is delivered again. */
   settle(hold: Hold, settled: Settled): boolean;
   save(hold: Hold, progress: string, percent: number | undefined): Promise<void>;
@@ -35,6 +35,8 @@ export class Hold {
   readonly receipt: number;
   /** The start of the acknowledgement timeout. */
   sinceMs: number;
+  /** The time of the delivery, or the start of the last save that has ended. */
+  checkedMs: number;
   /** Called when the message is taken from its handler, or cancelled. */
   onAbort: ((reason: WarrenError) => void) | undefined;
   #state: HoldState = 'held';
@@ -53,6 +55,7 @@ export class Hold {
     this.number = Number(number);
     this.receipt = Number(receipt);
     this.sinceMs = nowMs;
+    this.checkedMs = nowMs;
   }
 
   get state(): HoldState {
@@ -90,10 +93,12 @@ export class Hold {
   }
 
   async save(progress: string, percent: number | undefined): Promise<void> {
-    if (this.#saves++ === 0) this.#savingSinceMs = performance.now();
+    const beganMs = performance.now();
+    if (this.#saves++ === 0) this.#savingSinceMs = beganMs;
     try {
       await this.holder.save(this, progress, percent);
     } finally {
+      this.checkedMs = beganMs;
       this.sinceMs = performance.now();
       if (--this.#saves === 0) this.#waitedMs += this.sinceMs - this.#savingSinceMs;
     }

@@ -59,6 +59,8 @@ export class Lease {
   #unconfirmed: Report[] = [];
   #begunThrough = 0;
   #sureUntilMs = 0;
+  /** The end of the last silence that has outlasted `#sureUntilMs`. */
+  #lapsedMs = 0;
   /** Ends the pause between two renewals. */
   #wake: (() => void) | undefined;
 
@@ -81,17 +83,23 @@ export class Lease {
   }
 
   /** Reads the clock, because no timer has run if a handler has just blocked the event loop. */
-  get isSure(): boolean {
+  get #isSure(): boolean {
     return this.#state === 'pending' || performance.now() < this.#sureUntilMs;
+  }
+
+  /** What is read after a block of the event loop may be as old as the block. Only the answer to a later save is certainly new. */
+  isSureOf(job: Hold): boolean {
+    return this.#isSure && job.checkedMs >= this.#lapsedMs;
   }
 
   grant(): void {
     this.#state = 'granted';
   }
 
-  /** Called for each response on the stream. */
-  heard(nowMs: number): void {
-    this.#sureUntilMs = nowMs + SURE_MS.long;
+  /** Called for each response on the stream, and at its end. */
+  heard(nowMs: number, length: Break['length'] = 'long'): void {
+    if (!this.#isSure) this.#lapsedMs = nowMs;
+    this.#sureUntilMs = nowMs + SURE_MS[length];
   }
 
   holds(job: Hold): boolean {
@@ -144,7 +152,7 @@ export class Lease {
   async keep({ length, exceededMs }: Break, unbegun: readonly Hold[], renewed: () => void): Promise<void> {
     const nowMs = performance.now();
     this.#state = 'kept';
-    this.#sureUntilMs = nowMs + SURE_MS[length];
+    this.heard(nowMs, length);
     this.timeoutMs = exceededMs ?? this.timeoutMs;
     for (const job of unbegun) this.#jobs.delete(job);
     for (const job of this.#jobs) {
@@ -195,7 +203,7 @@ export class Lease {
   /** Watches the times of the lease and of its jobs. */
   #check(): void {
     if (this.#state === 'ended') return;
-    if (this.#state === 'kept' && !this.isSure) {
+    if (this.#state === 'kept' && !this.#isSure) {
       this.#state = 'doubted';
       for (const job of this.#jobs) job.doubt();
     }
@@ -238,7 +246,7 @@ export class Lease {
     const answer = await this.#link.call('renewLease', request).then(succeeded, failed<WarrenError>);
     if (!answer.ok) return answer.error;
     this.#sureUntilMs = sentMs + SURE_MS.long;
-    if (this.#state === 'doubted' && this.isSure) {
+    if (this.#state === 'doubted' && this.#isSure) {
       this.#state = 'kept';
       for (const job of this.#jobs) job.renewed();
     }

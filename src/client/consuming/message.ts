@@ -146,7 +146,7 @@ export class Message {
     const [given, begin] = [text('the name of a step', name), callback<typeof run>('run', run)];
     return this.#progressed.step(given, async () => {
       // Another attempt may be running this step. Only the queue knows, and it accepts progress only from the job's holder.
-      while (!this.#hold.isOver && !this.#hold.holder.isSure()) await this.#progressed.write(undefined);
+      while (!this.#hold.isOver && !this.#hold.holder.isSure(this.#hold)) await this.#progressed.write(undefined);
       this.#hold.throwIfOver();
       return begin();
     });
