@@ -16,6 +16,7 @@ spec:
         app.kubernetes.io/name: warren
     spec:
       serviceAccountName: warren
+      # The preStop hook's wait and pause, the node's stopTimeoutMs, and some seconds more.
       terminationGracePeriodSeconds: 652
       automountServiceAccountToken: false
       enableServiceLinks: false

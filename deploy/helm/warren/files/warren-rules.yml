@@ -80,6 +80,16 @@ groups:
           summary: "The disk of {{ $labels.instance }} will be full within six hours"
           description: "Publishers will be blocked then."
 
+      - alert: WarrenDiskSlow
+        expr: >-
+          rate(warren_journal_sync_seconds_sum{job="warren"}[2m])
+          / rate(warren_journal_sync_seconds_count{job="warren"}[2m]) > 0.2
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow: a sync takes {{ $value | humanizeDuration }}"
+          description: "Confirms are slow when most replicas of a queue have slow disks. Nothing is lost."
+
       - alert: WarrenMemoryShort
         expr: rabbitmq_alarms_memory_used_watermark{job="warren"} == 1
         for: 1m
