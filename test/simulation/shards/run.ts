@@ -45,20 +45,25 @@ function withLatest(number: number, run: Run): Run {
     }),
   };
   const { workload, limits } = run.swarm;
+  const slow = slowDisksOf(number);
   return {
     ...run,
     swarm: {
       ...run.swarm,
-      disk: { ...run.swarm.disk, restarts: number % 4, lostGroups: number % 4 > 0, ...slowDisksOf(number) },
+      disk: { ...run.swarm.disk, restarts: number % 4, lostGroups: number % 4 > 0, ...slow },
       workload: { ...workload, ...latest },
       limits: {
         ...limits,
         ...(hasLostRoutes(number) && { letters: DEAD_LETTERS_MAX }),
         ...(number % 17 < 9 && { bundles: TINY_BUNDLES }),
+        ...(slow.slowDisks && { segmentBytes: SLOW_SEGMENT_BYTES }),
       },
     },
   };
 }
+
+/** Each new segment costs several syncs. With segments of a few records, one write would wait for minutes, and not for a sync or two. */
+const SLOW_SEGMENT_BYTES = 256 * 1024;
 
 /** In one run of ten, any number of disks are slow. They are drawn apart from the rest of the run. */
 function slowDisksOf(number: number): Pick<DiskSwarm, 'slowDisks'> {
