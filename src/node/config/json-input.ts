@@ -13,8 +13,9 @@ export function parseJsonInput(input: TextInput): Result<unknown, string> {
   }
 }
 
-/** Adds the line and the column as editors show them. Newer releases of Node.js report them themselves. */
-function jsonFault(text: string, message: string): string {
+/** Adds the line and the column as editors show them. Node.js 22 and later add their own, in other words. */
+function jsonFault(text: string, given: string): string {
+  const message = given.replace(/ \(line \d+ column \d+\)$/, '');
   const [, position] = / at position (\d+)$/.exec(message) ?? [];
   const place = position === undefined ? '' : ` (${lineAndColumnAfter(text.slice(0, Number(position)))})`;
   return message.replace(/\s+/g, ' ') + place;
