@@ -284,12 +284,14 @@ it.each(Object.entries(CASES))(
 const ELSEWHERE = ['moving', 'regrouping', 'dead-letters', 'recovering', 'busy', 'credit', 'no-leader', 'silent-node'];
 /** `test/shared-cluster/leases.test.ts` draws this one. */
 const LEASED = 'leased';
+/** `stopping-node.test.ts` draws this one. */
+const STOPPING = 'stopping';
 /** These last no longer than an entry of the log. */
 const PASSING = ['ended', 'next'];
 
 it('draws each reason', () => {
   const drawn = Object.values(CASES).flatMap(({ wanted }) => wanted.map(one => one.replace(/^.*: /, '')));
-  expect(new Set([...drawn, ...ELSEWHERE, LEASED, ...PASSING])).toEqual(
+  expect(new Set([...drawn, ...ELSEWHERE, LEASED, STOPPING, ...PASSING])).toEqual(
     new Set([...Object.keys(OF_MESSAGES), ...Object.keys(OF_CONSUMER)]),
   );
 });

@@ -193,6 +193,10 @@ describe('a node of three that stops', () => {
       expect(members).toContain(`node-0 is stopping, and waits for ${awaited}.`);
       expect(members).toContain('Keep node-1, node-2 running');
     }
+    await (await client(1)).publish('holding');
+    await expect
+      .poll(async () => (await warren(1, 'queues', 'explain', 'holding')).out)
+      .toContain('its node is stopping');
     expect(await (await api('nodes/rabbit@node-0')).json()).toMatchObject({
       running: false,
       stopping: { waits_for: [awaited] },

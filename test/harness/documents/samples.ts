@@ -52,7 +52,9 @@ export function runSample(code: string, given: Readonly<Record<string, unknown>>
 /** The words of each `warren ...` in shell code, as a shell hands them over. */
 export function warrenCommandsIn(code: string): readonly (readonly string[])[] {
   // What is quoted may go over several lines.
-  const commands = code.replace(/ +# .*$/gm, '').matchAll(/^(?:\$ |npx )?warren ((?:'[^']*'|"[^"]*"|[^\n'"])*)$/gm);
+  const commands = code
+    .replace(/ +(# |> ).*$/gm, '')
+    .matchAll(/^(?:\$ |npx )?warren ((?:'[^']*'|"[^"]*"|[^\n'"])*)$/gm);
   return [...commands].map(([, command]) =>
     [...command!.matchAll(/'([^']*)'|"([^"]*)"|(\S+)/g)].map(words => words.slice(1).join('')),
   );
