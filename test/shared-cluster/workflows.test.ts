@@ -77,6 +77,15 @@ it('counts a job whose retry has not arrived among those that a replay by state 
   expect(await failed()).toEqual({ messages: 0, undecided: 1 });
 });
 
+it('gives the whole number in the first answer of a dry run without conditions, and only states in later ones', async () => {
+  await worker.channel.assertQueue('counted', { arguments: RECORDED });
+  for (const id of ['a', 'b', 'c']) await worker.publish('counted', id);
+  const count = async (more = {}): Promise<unknown> =>
+    (await http.ask('POST', '/api/warren/queues/%2F/counted/replay', { dry_run: true, ...more })).json;
+  await expect.poll(count).toEqual({ messages: 3, states: { waiting: 3 } });
+  expect(await count({ after: 1 })).toEqual({ messages: 0, states: { waiting: 2 } });
+});
+
 it('does not call a workflow complete whose chord has no body', async () => {
   const errback = { options: { task_id: 'part' } };
   const body = [[], {}, { chord: { options: { task_id: 'book', link_error: [errback] } } }];

@@ -73,7 +73,7 @@ const replay = action(
       );
       return ok({
         messages: found,
-        states: states && found > 0 ? countsByName(states) : undefined,
+        states: states && Object.keys(states).length > 0 ? countsByName(states) : undefined,
         undecided: undecided || undefined,
         inexact: inexact || undefined,
         next,
