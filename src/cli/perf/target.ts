@@ -70,10 +70,7 @@ function completed(address: string, first: URL | undefined): string {
 }
 
 /** A user without a password gets that of `WARREN_PASSWORD`, because other users of the machine can see the command line. */
-export function urlsOf(
-  addresses: readonly string[],
-  password = variable('WARREN_PASSWORD') ?? '',
-): Result<URL[], string> {
+export function urlsOf(addresses: readonly string[], password?: string): Result<URL[], string> {
   const urls: URL[] = [];
   for (const address of addresses) {
     const whole = completed(address.trim(), urls[0]);
@@ -83,7 +80,8 @@ export function urlsOf(
         `${address.replace(/:(?!\/\/).*@/, ':***@')} is not of the form amqp://USER:PASSWORD@HOST:PORT/VHOST or grpc://USER:PASSWORD@HOST:PORT/VHOST`,
       );
     }
-    if (url.username !== '' && url.password === '') url.password = encodeURIComponent(password);
+    if (url.username !== '' && url.password === '')
+      url.password = encodeURIComponent(password ?? variable('WARREN_PASSWORD') ?? '');
     urls.push(url);
   }
   const [first] = urls;
