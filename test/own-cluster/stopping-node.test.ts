@@ -179,7 +179,11 @@ describe('a node of three that stops', () => {
   });
 
   it('is shown as stopping, counts as down, and can be told to wait no longer', async () => {
-    await busyWorker('holding');
+    // Without a prefetch, only the stop keeps further jobs from this worker.
+    const worker = await client(0, 'holding');
+    await worker.fill('holding', 1);
+    const jobs = await worker.consume('holding');
+    await eventually('the job', () => jobs.length === 1);
     const node = stopping();
     const awaited = 'client holding of user guest with 1 job of queue holding';
     await eventually('the other nodes to know', async () => !(await isSafeToStop(1)) && !(await isSafeToStop(2)));
