@@ -22,7 +22,7 @@ export interface PackageList {
  * were tested. npm reads the lock file of a package only if it comes from a registry.
  */
 export function publishedManifest(manifest: Readonly<Record<string, unknown>>, lock: Lock): Record<string, unknown> {
-  const { devDependencies, overrides, scripts, dependencies, ...published } = manifest;
+  const { devDependencies, scripts, dependencies, ...published } = manifest;
   const tested = Object.keys(dependencies as object).map(name => [
     name,
     lock.packages[`node_modules/${name}`]!.version,
