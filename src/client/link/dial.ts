@@ -84,8 +84,11 @@ function showingSockets(secured: ChannelCredentials, watcher: SocketWatcher): Ch
   return secured;
 }
 
-/** The scheme of targets whose endpoint is known, and the channel option with that endpoint and the watcher. */
-const ENDPOINT = 'warren-endpoint';
+/**
+ * The scheme of targets whose endpoint is known, and the channel option with that endpoint and the watcher. Clients of several releases in
+ * one process share the resolvers of grpc-js, so another form of the option needs another name; 0.8.0 has `warren-endpoint`.
+ */
+const ENDPOINT = 'warren-watched-endpoint';
 
 /** grpc-js never ends a TCP connect. It passes the answer of a resolver to `net.connect`, so that answer can carry a signal. */
 class EndpointResolver implements experimental.Resolver {
