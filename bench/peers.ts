@@ -4,6 +4,7 @@ import { type LoadResult, runLoad } from '../src/cli/perf/load.ts';
 import { processorSeconds } from '../test/harness/process/process-resources.ts';
 import { startNats } from './peers/nats-peer.ts';
 import type { Peer } from './peers/peer.ts';
+import { placedTarget } from './peers/placed-target.ts';
 import { startRabbitMq } from './peers/rabbitmq-peer.ts';
 import { type Measured, pictureOf, type Row, tableOf } from './peers/report.ts';
 import { startWarren } from './peers/warren-peer.ts';
@@ -41,9 +42,9 @@ const PREFETCH = 500;
 const WARM_UP_MS = 3_000;
 
 async function run(peer: Peer, which: Case, confirmed: (count: number) => void): Promise<LoadResult> {
-  const { queues, bytes, perSecond, window, firstMs } = which;
+  const { queues, bytes, perSecond, window, firstMs, clientsAt } = which;
   const result = await runLoad(
-    peer.target(),
+    clientsAt === undefined ? peer.target() : placedTarget(peer.leaders!, clientsAt),
     {
       publishers: Math.min(queues, 10),
       consumers: queues,
@@ -96,6 +97,7 @@ for (let round = 1; round <= Number(values.rounds); round++) {
     const peer = await start();
     try {
       for (const which of cases) {
+        if (which.clientsAt !== undefined && peer.leaders === undefined) continue;
         const measured = await measure(peer, which);
         console.error(`round ${round}, ${peer.name}, ${which.name}: ${JSON.stringify(measured)}`);
         const known = rows.find(row => row.peer === peer.name && row.which === which);

@@ -59,10 +59,12 @@ export async function startRabbitMq(
     stop();
     throw error;
   }
+  const urls = [...NODES.keys()].map(urlOf);
   return {
     name: 'RabbitMQ',
     url: urlOf(0),
-    urls: [...NODES.keys()].map(urlOf),
+    urls,
+    leaders: { urls, leaderOf: async queue => leaderOf(directory, queue) },
     pids: machinesOf(groups),
     target: (nodes = NODES.length) => targetAt([...NODES.keys()].slice(0, nodes)),
     stop,
@@ -72,6 +74,15 @@ export async function startRabbitMq(
 function control(directory: string, command: readonly string[]): string {
   const env = { ...process.env, ...environment(directory) };
   return execFileSync(join(dirname(RABBITMQ_SERVER), 'rabbitmqctl'), command, { env, encoding: 'utf8' });
+}
+
+function leaderOf(directory: string, queue: string): number {
+  const command = ['-n', `${NODES[0]}@localhost`, 'list_queues', 'name', 'leader', '--formatter', 'json'];
+  const queues: { name: string; leader: string }[] = JSON.parse(control(directory, command));
+  const leader = queues.find(({ name }) => name === queue)?.leader;
+  const index = NODES.findIndex(node => `${node}@localhost` === leader);
+  if (index === -1) throw new Error(`RabbitMQ names no leader of ${queue}`);
+  return index;
 }
 
 /** The environment of all programs. */

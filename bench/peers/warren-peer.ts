@@ -27,14 +27,16 @@ export async function startWarren({ name = 'Warren', program, isMoving = false }
     admin.close();
   };
   const moving = move();
+  const urls = cluster.nodes.map(({ name }) => cluster.url(name));
   return {
     name,
     pids: cluster.nodes.map(({ pid }) => pid),
     target: () => {
-      const target = targetOf(cluster.nodes.map(({ name }) => cluster.url(name)));
+      const target = targetOf(urls);
       if (!target.ok) throw new Error(target.error);
       return target.value;
     },
+    leaders: { urls, leaderOf: async queue => cluster.nodes.indexOf(cluster.node(await cluster.leaderOf(queue))) },
     stop: async () => {
       isOver = true;
       await moving;
