@@ -6,9 +6,19 @@ import type { StreamOffset } from '../commands/stream-offset.ts';
 import { PageKind, type PageTracker, StatePage } from './checkpoint-pages.ts';
 
 /**
- * Clients and operators name times of day, but the state has only shard times (R28). The offset between the two changes
- * with failovers and with the wall clocks, so today's offset says nothing about yesterday's messages. The leader writes the
- * offset into each entry, and this page keeps a period for each change.
+ * An example, in seconds. A failover has left the shard's time 1.8 behind the wall clocks; later, the shard catches up:
+ *
+ *   entry   shard time   lag   time of day
+ *   A       100          1.8   101.8
+ *   B       105          1.8   106.8
+ *   C       120          0     120
+ *
+ * Now an operator asks for the messages since 106. The state has only shard times (R28). With the present lag of 0, the search
+ * would begin at the shard time 106, and miss B. So `DayTimes` keeps two periods: a lag of 1.8 from the shard time 100 on, and
+ * a lag of 0 from 120 on. The time of day 106 lies in the first one, so the search begins at 104.2, less a margin, and finds B.
+ *
+ * In general, clients and operators name times of day, and the offset to the shard's time changes with failovers and with the
+ * wall clocks. The leader writes the offset into each entry, and each change of the offset begins a period.
  *
  * This must hold:
  *

@@ -36,6 +36,15 @@ it('remembers a lag that has ended', () => {
   expect(times.start({ from: 'age', ageMs: 15_000 }, 121_800)).toEqual({ from: 'age', ageMs: 16_800 });
 });
 
+it('finds the message of the example at the top of day-times.ts', () => {
+  const times = after([
+    [100_000, 1_800],
+    [105_000, 1_800],
+    [120_000, 0],
+  ]);
+  expect([times.dayMs(105_000), times.sinceMs(106_000)]).toEqual([106_800, 104_192]);
+});
+
 it('allows for a lag that was noticed late, and for the clocks of readers', () => {
   const times = after([
     [100_000, 0],
