@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Plugin } from 'vite';
 
-/** The folder of the package that a module is from. Undefined for the page's own. */
+/** The folder of the package that a module is from. Undefined for the web UI's own. */
 function packageOf(module: string): string | undefined {
   const [path = ''] = module.replace(/^\0/, '').split('?');
   if (!path.includes('/node_modules/')) return undefined;
@@ -16,11 +16,11 @@ function packageOf(module: string): string | undefined {
 function licenceOf(folder: string): string {
   const { name, version } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
   const file = readdirSync(folder).find(entry => /^licen[cs]e/i.test(entry));
-  if (file === undefined) throw new Error(`${name} has no licence that could go with the page`);
+  if (file === undefined) throw new Error(`${name} has no licence that could go with the web UI`);
   return `${name} ${version}\n\n${readFileSync(join(folder, file), 'utf8').trim()}\n`;
 }
 
-/** Adds a file with the licences of all packages in the page. */
+/** Adds a file with the licences of all packages in the web UI. */
 export const licences = (): Plugin => ({
   name: 'licences',
   generateBundle() {

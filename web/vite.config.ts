@@ -3,7 +3,7 @@ import { licences } from './licences.ts';
 
 export default defineConfig({
   root: import.meta.dirname,
-  // Behind a proxy the page may have any prefix.
+  // Behind a proxy the web UI may have any prefix.
   base: './',
   plugins: [licences()],
   build: {

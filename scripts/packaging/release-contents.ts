@@ -41,7 +41,7 @@ export function shrinkwrap(lock: Lock): object {
 }
 
 /**
- * The packages that a release contains: the dependencies of the program, and the packages in the page, whose licences begin with their names.
+ * The packages that a release contains: the dependencies of the program, and the packages in the web UI, whose licences begin with their names.
  * `npm sbom --omit dev` leaves out packages that the tools need as well.
  */
 export function releasedPackages(all: PackageList, lock: Lock, pageLicences: string): PackageList {

@@ -90,7 +90,7 @@ async function run(line: string): Promise<{ readonly status: number; readonly ou
 it('has the virtual host of RABBITMQ_DEFAULT_VHOST alone', async () => {
   await expect.poll(() => http.get('/api/vhosts?columns=name')).toEqual([{ name: VHOST }]);
   expect(await http.get('/api/permissions')).toMatchObject([{ user: 'guest', vhost: VHOST }]);
-  // The page and tools of the host reach a container from other addresses than loopback.
+  // The web UI and tools of the host reach a container from other addresses than loopback.
   expect((await http.ask('GET', '/api/config/effective')).text).toContain('loopbackUsers: \n');
   expect((await http.ask('GET', '/api/config/effective')).text).toContain('heartbeatSeconds: 600\n');
   // The tools below use the usual one.

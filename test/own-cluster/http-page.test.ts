@@ -17,10 +17,10 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-describe('users who log in on the page', () => {
+describe('users who log in to the web UI', () => {
   const login = { username: 'guest', password: 'guest' };
 
-  it('is known by a cookie that counts for the page alone, until logging out', async () => {
+  it('is known by a cookie that counts for the web UI alone, until logging out', async () => {
     const entered = await browser.ask('POST', '/api/warren/session', login, PAGE);
     expect(entered).toMatchObject({ status: 200, json: { name: 'guest', tags: ['administrator'] } });
     const set = entered.headers.get('set-cookie')!;
@@ -59,7 +59,7 @@ describe('users who log in on the page', () => {
   });
 });
 
-describe('the page is told', () => {
+describe('the web UI is told', () => {
   it('how the cluster is', async () => {
     const { nodes, shards, queueCount } = await http.get<Record<string, unknown[]>>('/api/warren/cluster');
     expect(nodes).toMatchObject([
@@ -135,7 +135,7 @@ describe('the page is told', () => {
   });
 });
 
-describe('what the command line can do, the page can', () => {
+describe('what the command line can do, the web UI can', () => {
   it('keeps a node, and says why it cannot let one go', async () => {
     expect(await http.get('/api/warren/members')).toMatchObject([
       { name: 'node-0', up: true, leaving: false },

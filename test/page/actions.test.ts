@@ -245,7 +245,7 @@ describe('the form for a new queue', () => {
   });
 });
 
-describe('the address says what the page shows', () => {
+describe('the address says what the web UI shows', () => {
   it('forgets a selection when another filter hides the queues', async () => {
     await test.fill('selected-a', []);
     await test.fill('selected-b', []);
@@ -412,7 +412,7 @@ describe('a session', () => {
     await first.getByRole('button', { name: 'New queue' }).waitFor();
   });
 
-  it('is kept alive by people, not by the page that asks by itself', async () => {
+  it('is kept alive by people, not by the web UI that asks by itself', async () => {
     const page = await test.open('/');
     const next = async (): Promise<string | undefined> =>
       (await page.waitForRequest(/\/api\/overview\?lengths/)).headers()['x-warren-page'];
@@ -447,7 +447,7 @@ describe('a session', () => {
     const isAsked = new Promise<void>(resolve => {
       goOn = resolve;
     });
-    // The page must not notice the lost session before the user asks.
+    // The web UI must not notice the lost session before the user asks.
     await page.route('**/api/**', async route => {
       if (route.request().method() === 'GET') await isAsked;
       await route.continue();

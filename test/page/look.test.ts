@@ -64,7 +64,7 @@ async function faultsOf(page: Page): Promise<string[]> {
   );
 }
 
-describe('the page is accessible', () => {
+describe('the web UI is accessible', () => {
   it.each(['light', 'dark'] as const)('by any page in the %s theme', async colorScheme => {
     const page = await test.open('/');
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
@@ -97,5 +97,5 @@ it('loads with less than 200 KB', async () => {
   await page.getByRole('button', { name: 'Sign in' }).waitFor();
   expect(bytes).toBeGreaterThan(10_000);
   expect(bytes).toBeLessThan(LOADED_BYTES_MAX);
-  console.info(`the page loads with ${bytes} bytes`);
+  console.info(`the web UI loads with ${bytes} bytes`);
 });

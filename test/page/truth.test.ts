@@ -180,7 +180,7 @@ describe('the rate of busy clients', () => {
 });
 
 describe('problems', () => {
-  it('is the same on the page and in warren status: here a queue without consumers', async () => {
+  it('is the same in the web UI and in warren status: here a queue without consumers', async () => {
     const text = `queue kept has ${MESSAGES.toLocaleString('en')} messages and no consumer`;
     const page = await test.open('/');
     await page.getByRole('region', { name: 'Health' }).getByText(text).waitFor();

@@ -10,7 +10,7 @@ import { CleanSystem } from '../harness/process/clean-system.ts';
 
 /**
  * Installs Warren in a fresh Debian with the commands of docs/operate/install.md alone. Each way ends with a first message, whose publish
- * waits for its confirm, and the page. The systemd unit also runs with other versions of Node.js, for its filter of system calls.
+ * waits for its confirm, and the web UI. The systemd unit also runs with other versions of Node.js, for its filter of system calls.
  *
  *   npm run long -- installations [--quick]
  *
@@ -38,7 +38,7 @@ exec 3<>/dev/tcp/127.0.0.1/15672
 printf 'GET / HTTP/1.0\\r\\nHost: localhost\\r\\n\\r\\n' >&3
 grep -o '<title>.*</title>' <&3
 `;
-/** What \`warren messages get\` and the page say. */
+/** What \`warren messages get\` and the web UI say. */
 const hasWorked = (output: string): boolean => output.includes('Hello!') && output.includes('<title>Warren</title>');
 
 await runAcceptance('installations', async () => {

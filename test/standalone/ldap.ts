@@ -174,7 +174,7 @@ async function lockedUser(cluster: RunningCluster, server: OpenLdap): Promise<Cr
   for (const client of clients) await client.leave();
   return [
     below('a user is locked: the last connection ends after', connectedMs, CHECK_MS + 2_000, ' ms'),
-    below('requests of gRPC, HTTP and the page are refused after', nowMs() - startMs, 20_000, ' ms'),
+    below('requests of gRPC, HTTP and the web UI are refused after', nowMs() - startMs, 20_000, ' ms'),
   ];
 }
 

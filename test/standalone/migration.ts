@@ -193,7 +193,7 @@ async function fill(url: string, publishers: readonly MovingPublisher[]): Promis
   await client.close();
 }
 
-/** Lets publishers rest until everything that was confirmed has come, and counts. */
+/** Pauses the publishers until all confirmed messages have arrived, and counts. */
 async function settled(
   publishers: readonly MovingPublisher[],
   ledger: Ledger,

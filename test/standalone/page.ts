@@ -11,7 +11,7 @@ import { processorSeconds } from '../harness/process/process-resources.ts';
 import { delay, eventually, nowMs } from '../harness/waiting.ts';
 
 /**
- * The page in headless Chromium against a real cluster: sign in, find a queue among thousands, look at a message, move
+ * The web UI in headless Chromium against a real cluster: sign in, find a queue among thousands, look at a message, move
  * it, see retries as a picture, trace a route, lose a node and see it.
  *
  *   npm run long -- page [--queues 5000] [--pictures DIRECTORY]
@@ -27,7 +27,7 @@ const DECLARED_AT_ONCE = 100;
 const HOSTILE = '<script>alert(1)</script>';
 const HOSTILE_PAYLOAD = '{"note":"<img src=x onerror=alert(2)>","id":12345678901234567890}';
 
-await runAcceptance(`the page with ${QUEUES} queues`, async () => {
+await runAcceptance(`the web UI with ${QUEUES} queues`, async () => {
   const cluster = await DevCluster.start({});
   const browser = await startBrowser();
   try {
@@ -133,7 +133,7 @@ async function busiestShare(cluster: DevCluster): Promise<number> {
   return Math.max(...used().map((seconds, i) => ((seconds - before[i]!) * 1_000) / MEASURED_MS));
 }
 
-/** Declared again as the page was asked to make it: another queue would be refused. */
+/** Declared again as the web UI was asked to make it: another queue would be refused. */
 async function makesQueue(page: Page, cluster: DevCluster): Promise<Criterion> {
   await page.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Queues' }).click();
   await page.getByRole('button', { name: 'New queue' }).click();

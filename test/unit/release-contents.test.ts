@@ -36,7 +36,7 @@ it('locks the versions of what is installed, without the tools that build it', (
   });
 });
 
-it('lists the packages of the program and of the page', () => {
+it('lists the packages of the program and of the web UI', () => {
   const list = releasedPackages(all, lock, 'page 4.0.0\n\nMIT\n');
   expect(list.components).toEqual(['a@1.1.0', '@b/b@2.0.0', 'page@4.0.0'].map(component));
   expect(list.metadata.component).toEqual({ name: 'warren' });

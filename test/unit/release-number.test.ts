@@ -37,7 +37,7 @@ describe('the number of a release', () => {
   });
 });
 
-it('the page comes with the licences of all that it is made of', () => {
+it('the web UI comes with the licences of all that it is made of', () => {
   const licences = read('dist/web/licences.txt');
   for (const name of ['@fontsource-variable/inter', 'preact', 'uplot', '@dagrejs/dagre'])
     expect(licences).toContain(name);

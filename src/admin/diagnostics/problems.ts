@@ -60,7 +60,7 @@ interface Facts extends ClusterState, FurtherFacts {
 }
 
 /**
- * Returns all problems, errors first, and causes before their effects. The page, `warren status`, the HTTP API and the metrics show the
+ * Returns all problems, errors first, and causes before their effects. The web UI, `warren status`, the HTTP API and the metrics show the
  * same list.
  */
 export function problemsOf(

@@ -2,7 +2,7 @@ import type { QueueNumbers } from '../../broker/operators/queue-statistics.ts';
 import type { HistoryNumbers, QueueNumbers as OwnNumbers, QueueTotals } from '../../http-api/queues.ts';
 
 export interface QueueNumber {
-  /** One sentence, for the documents, the metrics and the page. */
+  /** One sentence, for the documents, the metrics and the web UI. */
   readonly meaning: string;
   /** The default is messages. Times are milliseconds since 1970. `duration`: milliseconds, in metrics seconds. `share`: from 0 to 1. */
   readonly unit?: 'bytes' | 'time' | 'duration' | 'consumers' | 'groups' | 'share';
@@ -15,7 +15,7 @@ export interface QueueNumber {
   readonly column?: string;
   /** Whether the table of `warren queues list` has the column by default. `some`: only if a queue has a value. */
   readonly isShown?: boolean | 'some';
-  /** The titles of a panel on the page of the queue, and of the number in it. The page omits the number while it is 0. */
+  /** The titles of a panel of the queue in the web UI, and of the number in it. The web UI omits the number while it is 0. */
   readonly page?: readonly [panel: string, title: string];
 }
 
@@ -29,7 +29,7 @@ const LEFT = 'Messages that left';
 const DEAD_LETTERS = 'Dead letters';
 
 /**
- * All numbers of a queue that operators see. The rows between nodes, the HTTP API, gRPC, the metrics, `warren queues list`, the page and
+ * All numbers of a queue that operators see. The rows between nodes, the HTTP API, gRPC, the metrics, `warren queues list`, the web UI and
  * docs/reference/queue-metrics.md are derived from this table.
  */
 export const QUEUE_NUMBERS: Readonly<Record<keyof QueueNumbers, QueueNumber>> = {

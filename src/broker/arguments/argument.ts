@@ -11,7 +11,7 @@ export type Outcome = 'effective' | 'ignored' | 'refused' | 'of-others';
 /** An argument of a queue or consumer: its checks and its documentation. */
 export interface Argument {
   readonly name: `x-${string}`;
-  /** The description, as sentences. It appears in docs/reference/arguments.md, on the page, and at the options of `warren/client`. */
+  /** The description, as sentences. It appears in docs/reference/arguments.md, in the web UI, and at the options of `warren/client`. */
   readonly meaning: string;
   /** The section of the manual with details, as a path below `docs`. */
   readonly more?: string;
@@ -54,7 +54,7 @@ export const isEffective = ({ queues, streams, isMisspelt }: QueueArgument): boo
 export interface QueueArgument extends Argument {
   /** The outcome for quorum and classic queues, or what the argument concerns there. */
   readonly queues: Scope | Exclude<Outcome, 'effective'>;
-  /** A short name for the page and for errors of policies: `is not a valid LABEL`. */
+  /** A short name for the web UI and for errors of policies: `is not a valid LABEL`. */
   readonly label: string;
   /** The version of the cluster (`src/lib/versions.ts`) from which on queues accept it. */
   readonly since: number;

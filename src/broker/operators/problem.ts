@@ -12,9 +12,9 @@ export interface Problem {
   readonly next: string;
   /** The command for this step, which runs as it stands. */
   readonly command?: string;
-  /** The kind of problem, if there may be several of it. The page groups them by kind, and has buttons for some kinds. */
+  /** The kind of problem, if there may be several of it. The web UI groups them by kind, and has buttons for some kinds. */
   readonly kind?: string;
-  /** A time in the text. The page shows it in the reader's time zone. */
+  /** A time in the text. The web UI shows it in the reader's time zone. */
   readonly atMs?: number;
   readonly about?: {
     readonly kind:
@@ -95,7 +95,7 @@ export const formatCount = (number: number): string => number.toLocaleString('en
 export const messagesText = (number: number): string =>
   number === 1 ? '1 message' : `${formatCount(number)} messages`;
 
-/** Returns a time in the form that the page finds in the text. */
+/** Returns a time in the form that the web UI finds in the text. */
 export const timeText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z/, 'Z');
 
 /** Longest first. */

@@ -69,7 +69,7 @@ export function convertListeners(conf: ConfSettings): ConfLine | undefined {
   for (const [section, port, tlsPort] of PAIRS) {
     const hasPlain = convertOne(conf, `${section}.tcp`, port);
     const hasTls = convertOne(conf, `${section}.ssl`, tlsPort);
-    // The page and the metrics have a port without TLS by default, but not next to one with TLS.
+    // The web UI and the metrics have a port without TLS by default, but not next to one with TLS.
     if (hasTls && !hasPlain && (section === 'management' || section === 'prometheus')) conf.set(portOption(port), OFF);
   }
   const encrypted = Object.keys(conf.document[ADDRESSES] ?? {}).find(port => port.endsWith('Tls'));

@@ -25,9 +25,9 @@ export interface OAuthConfig extends TokenRules {
   readonly algorithms: readonly string[];
   /** The client id of the web UI at the issuer. If it is empty, the web UI offers no login there. */
   readonly pageClientId: string;
-  /** The scopes that the page requests. */
+  /** The scopes that the web UI requests. */
   readonly pageScopes: string;
-  /** Further fields of the page's authorization request. */
+  /** Further fields of the web UI's authorization request. */
   readonly pageParameters: Readonly<Record<string, string>>;
 }
 

@@ -14,7 +14,7 @@ export interface TracingConfig {
   /** The certificate authority of the collector. Empty for those that Node.js trusts. */
   readonly authorityFile: string;
   readonly perSecond: number;
-  /** A trace's URL in the tracing system. If empty, the page has no links to traces. */
+  /** A trace's URL in the tracing system. If empty, the web UI has no links to traces. */
   readonly link: string;
 }
 

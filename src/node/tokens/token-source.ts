@@ -60,7 +60,7 @@ export class TokenSource implements IdentitySource {
     return this.#issuer?.trouble;
   }
 
-  /** Undefined if the page has no login with tokens, or the issuer has not answered yet. */
+  /** Undefined if the web UI has no login with tokens, or the issuer has not answered yet. */
   get pageIssuer(): PageIssuer | undefined {
     const { issuer, pageClientId: clientId, pageScopes: scopes, pageParameters: parameters } = this.#config;
     if (clientId === '') return undefined;

@@ -66,12 +66,12 @@ interface HttpServerDeps extends ApiDependencies {
   /** The program `rabbitmqadmin`, which scripts download from RabbitMQ's nodes. */
   readonly tool: string;
   readonly page: ApiDependencies['page'] & {
-    /** Directory of the built page. It may be missing. */
+    /** Directory of the built web UI. It may be missing. */
     readonly directory: string;
   };
 }
 
-/** Serves RabbitMQ's HTTP API for tools, and the page, which uses only this API. */
+/** Serves RabbitMQ's HTTP API for tools, and the web UI, which uses only this API. */
 export class HttpServer {
   readonly #deps: HttpServerDeps;
   readonly api: Api;
@@ -158,7 +158,7 @@ export class HttpServer {
     }
     if (name === '/cli/rabbitmqadmin')
       return sendBytes(response, 200, { 'content-type': 'text/plain; charset=utf-8' }, [await readFile(tool)]);
-    // The page has relative addresses, so its own must end with a slash.
+    // The web UI has relative addresses, so its own must end with a slash.
     if (path === pathPrefix) return sendBytes(response, 301, { location: `./${pathPrefix.split('/').at(-1)}/` });
     const file = await this.#files.find(name.slice(1), request.headers);
     if (file === undefined) throw notFound('such file');

@@ -18,7 +18,7 @@ const TYPES: Readonly<Record<string, string>> = {
 const SMALLER: ReadonlySet<string> = new Set(['.html', '.js', '.css', '.json', '.svg', '.txt']);
 const START = 'index.html';
 
-/** The page may load data only from this node and from the issuer of its tokens, and other pages cannot embed it. */
+/** The web UI may load data only from this node and from the issuer of its tokens, and other sites cannot embed it. */
 const policy = (tokenUrl: string | undefined): string =>
   [
     "default-src 'none'",
@@ -49,7 +49,7 @@ interface FileAnswer {
   readonly body: Uint8Array | undefined;
 }
 
-/** Serves the files of the built page. They are read once, at the first request, so a path cannot lead to other files. */
+/** Serves the files of the built web UI. They are read once, at the first request, so a path cannot lead to other files. */
 export class PageFiles {
   readonly #directory: string;
   readonly #tokenUrl: () => string | undefined;
@@ -113,7 +113,7 @@ async function pageFile(name: string, plain: Uint8Array): Promise<PageFile> {
   };
 }
 
-/** Shown at `/` if the page is not built, also to scripts that wait until the port answers. */
+/** Shown at `/` if the web UI is not built, also to scripts that wait until the port answers. */
 const START_PAGE = `<!doctype html>
 <html lang="en">
 <title>Warren</title>

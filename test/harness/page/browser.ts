@@ -5,7 +5,7 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 const NAMES = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-stable'];
 /** This machine by a name that browsers do not take for it: at `http://` they allow pages less there. */
 export const NAMED_HOST = 'broker.test';
-/** The tests are about the page, so the browser must not connect to other hosts. */
+/** The tests are about the web UI, so the browser must not connect to other hosts. */
 const QUIET = [
   `--host-resolver-rules=MAP ${NAMED_HOST} 127.0.0.1`,
   '--disable-gpu',

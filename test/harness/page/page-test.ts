@@ -77,7 +77,7 @@ export class PageTest {
   }
 }
 
-/** Goes to another address of the page, as a link does. */
+/** Goes to another address of the web UI, as a link does. */
 export async function go(page: Page, hash: string): Promise<void> {
   await page.evaluate(`location.hash = ${JSON.stringify(hash)}`);
 }

@@ -33,7 +33,7 @@ it('leaves numbers numbers, in countries with a decimal comma, too, and writes t
   expect(cellOf(new Date(0))).toBe('1970-01-01T00:00:00.000Z');
 });
 
-it('has the headings of the page, and the separator of the country', () => {
+it('has the headings of the web UI, and the separator of the country', () => {
   const columns = [
     { title: 'Name', value: ({ name }: { readonly name: string }) => name },
     { title: 'In/s', unit: 'bytes', value: () => 7 },

@@ -3,7 +3,7 @@ import { Pattern } from '../../../src/broker/policies/pattern.ts';
 import { PRESETS } from '../../../src/cli/lib/presets.ts';
 import { PRESETS as PAGE } from '../../../web/src/pages/user/presets.ts';
 
-it('presets of users are the same on the page and on the command line', () => {
+it('presets of users are the same in the web UI and on the command line', () => {
   const ofPage = Object.entries(PAGE).map(([name, { tags, patterns }]) => [name, { tags, patterns }]);
   expect(Object.fromEntries(ofPage)).toEqual(PRESETS);
 });

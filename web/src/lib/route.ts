@@ -27,7 +27,7 @@ function routeOf(hash: string): Route {
 /** Pages about one virtual host may have it in their path: `#/trace/shop`. The choice for lists is in the query: `?vhost=shop`. */
 const OF_ONE_VHOST: readonly (string | undefined)[] = ['topology', 'trace'];
 
-/** The virtual host that the page shows; undefined for all. */
+/** The virtual host that the web UI shows; undefined for all. */
 export const vhostIn = ({ path: [page, vhost], query }: Route): string | undefined =>
   (OF_ONE_VHOST.includes(page) ? vhost : undefined) ?? query.vhost;
 

@@ -16,7 +16,7 @@ import { downSinceText } from './nodes/down-since.ts';
 import { Standbys } from './nodes/standbys.tsx';
 import { Health } from './overview/health.tsx';
 
-/** The content of a stream waits for nobody. */
+/** The chart shows the backlog, which leaves out the messages of streams, because they stay after they are read. */
 const BACKLOG = LENGTHS.map(line => (line.field === 'messages_ready' ? { ...line, field: 'messages_backlog' } : line));
 
 /** The node has samples of many more counters. */

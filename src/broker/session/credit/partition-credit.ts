@@ -45,7 +45,7 @@ import type { SocketCredit } from './socket-credit.ts';
 export const PERMIT_TRIES = 4;
 
 /**
- * Why a node has no room for another message of a consumer. `resting`: an operator has asked for it. `stopping`: the node stops. `refused`: the client could not receive
+ * Why a node has no room for another message of a consumer. `resting`: an operator has suspended the client. `stopping`: the node stops. `refused`: the client could not receive
  * a message, which others get now. `other-part`: earlier messages are in another shard. `prefetch`: the client has as many messages as it may.
  * `shared-prefetch`: it has them together with other consumers, or partitions of the queue. `no-credit`: it asks for no message. `slow-client`: its
  * connection has not taken the last ones.

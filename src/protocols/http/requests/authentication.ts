@@ -5,21 +5,21 @@ import { refusalOf } from './refusal.ts';
 type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 /**
- * The page sends this header with each request; pages of other sites cannot. Such requests are authenticated only by a token or the
+ * The web UI sends this header with each request; pages of other sites cannot. Such requests are authenticated only by a token or the
  * session's cookie, and browsers do not ask for a password.
  */
 const PAGE_HEADER = 'x-warren-page';
 /** The value of the header for automatic refreshes, which do not keep a session alive. */
 const BY_ITSELF = 'poll';
 
-/** The user that the page shows, URL-encoded. All tabs of a browser share one session, so another tab may have changed the user. */
+/** The user that the web UI shows, URL-encoded. All tabs of a browser share one session, so another tab may have changed the user. */
 const USER_HEADER = 'x-warren-user';
 
 export const isOfPage = (headers: Headers): boolean => headers[PAGE_HEADER] !== undefined;
 /** Browsers send passwords automatically, but never a token. */
 export const hasToken = ({ authorization }: Headers): boolean => /^bearer /i.test(String(authorization));
 export const isByItself = (headers: Headers): boolean => headers[PAGE_HEADER] === BY_ITSELF;
-/** Whether the page shows this user, or none yet. */
+/** Whether the web UI shows this user, or none yet. */
 export const isShownTo = (user: string, headers: Headers): boolean =>
   headers[USER_HEADER] === undefined || headers[USER_HEADER] === encodeURIComponent(user);
 

@@ -25,11 +25,11 @@ interface ActionContext {
   readonly idleQueues: IdleQueues;
   readonly waits: Waits;
   readonly logger: Logger;
-  /** Login sessions of the page. */
+  /** Login sessions of the web UI. */
   readonly sessions: PageSessions;
-  /** Undefined if the page cannot log in with tokens. */
+  /** Undefined if the web UI cannot log in with tokens. */
   readonly issuer: PageIssuer | undefined;
-  /** The address of a trace, with `{trace}` for its id. Undefined if the page has no links to traces. */
+  /** The address of a trace, with `{trace}` for its id. Undefined if the web UI has no links to traces. */
   readonly traceLink: string | undefined;
   /** The configuration of this node, without secrets. */
   readonly settings: readonly { readonly path: string; readonly value: string }[];

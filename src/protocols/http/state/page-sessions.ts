@@ -28,7 +28,7 @@ interface Session {
 }
 
 /**
- * Login sessions of the page, as signed cookies. No node stores them; every node accepts them, because all have the same key. A session
+ * Login sessions of the web UI, as signed cookies. No node stores them; every node accepts them, because all have the same key. A session
  * ends when it is idle or its time is over, and when the user's password changes.
  */
 export class PageSessions {

@@ -17,7 +17,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-describe('the files of the page', () => {
+describe('the files of the web UI', () => {
   it('are there under their names, and no others', async () => {
     const files = new PageFiles(join(directory, 'web'));
     expect(String((await files.find('', {}))?.body)).toBe('<p>the page</p>');

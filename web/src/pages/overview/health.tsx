@@ -95,7 +95,7 @@ const Problem = ({ of: line, onChange }: { readonly of: Line; readonly onChange:
   </li>
 );
 
-/** The button or link that solves the problem, if the page has one. */
+/** The button or link that solves the problem, if the web UI has one. */
 function Remedy({
   of: { kind, about, more, command },
   onChange,

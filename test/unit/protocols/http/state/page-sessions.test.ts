@@ -35,7 +35,7 @@ beforeEach(() => {
 const sessions = new PageSessions(key('of the cluster'), clock);
 const cookies = (text: string): string => `other=1; ${sessions.cookieName}=${text}`;
 
-describe('a session of the page', () => {
+describe('a session of the web UI', () => {
   it('is known to every node with the same key, and to no other', () => {
     const text = sessions.begin({ name: 'ann' }, access);
     expect(new PageSessions(key('of the cluster'), clock).find(cookies(text), place)).toEqual({
