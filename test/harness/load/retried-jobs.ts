@@ -32,7 +32,7 @@ interface RetryFaults {
   doubled: number;
   /** Tries before their time. */
   early: number;
-  /** Deliveries whose header counts fewer failures than there were. */
+  /** Deliveries whose header counts more or fewer failures than there were. */
   miscounted: number;
   /** Messages that were left in a queue. */
   left: number;
@@ -41,7 +41,7 @@ interface RetryFaults {
 /**
  * Jobs in one queue that tries again, with consumers on each node. Job `i` fails `i % (RETRIES + 2)` times: each number of
  * failures occurs, from none to the one that parks it. Half-way the node that leads the queue is killed, and with it some
- * consumers: what they held comes back at once, and has failed once more.
+ * consumers. Their jobs come back, and lose no attempt.
  */
 export async function runRetriedJobs(cluster: DevCluster, options: RetriedJobsOptions): Promise<RetryFaults> {
   const { count, pauseMs, progress = () => {} } = options;
@@ -84,11 +84,10 @@ class RetriedJobs {
   readonly #pauseMs: number;
   readonly #hasEnded: Uint8Array;
   readonly #hasCome: Uint8Array;
-  /** How often a job was rejected, and how often its consumer was lost with it. */
+  /** How often a job was rejected. The queue may never count more. */
   readonly #failures: Uint8Array;
-  readonly #losses: Uint8Array;
-  /** The number of jobs that may still be parked one failure early, because they were on their way to a lost consumer. */
-  #unseen = 0;
+  /** 1 if an answer to the job may have been lost with its node, so that the queue may count fewer failures. */
+  readonly #mayLackAnswer: Uint8Array;
   readonly #failedMs: Float64Array;
   /** Published once more because the publisher lost its connection before the confirm: there may be two. */
   readonly #copies: Uint8Array;
@@ -99,7 +98,7 @@ class RetriedJobs {
     this.#hasEnded = new Uint8Array(count);
     this.#hasCome = new Uint8Array(count);
     this.#failures = new Uint8Array(count);
-    this.#losses = new Uint8Array(count);
+    this.#mayLackAnswer = new Uint8Array(count);
     this.#failedMs = new Float64Array(count);
   }
 
@@ -140,9 +139,7 @@ class RetriedJobs {
     /** Answers that are on their way may not have arrived when the node goes. */
     const answered: number[] = [];
     channel.once('close', () => {
-      for (const job of answered) this.#losses[job]!++;
-      // The queue delivers to the consumer until its node is expelled, also jobs that are published later.
-      this.#unseen += PREFETCH;
+      for (const job of answered) this.#mayLackAnswer[job] = 1;
     });
     await channel.prefetch(PREFETCH);
     await channel.consume(QUEUE, message => {
@@ -169,9 +166,7 @@ class RetriedJobs {
 
   #park(channel: ConfirmChannel, message: ConsumeMessage): void {
     const job = message.content.readUInt32BE(0);
-    const missing = RETRIES + 1 - this.#failures[job]! - this.#losses[job]!;
-    if (missing === 1 && this.#unseen > 0) this.#unseen--;
-    else if (missing > 0) this.faults.misplaced++;
+    if (this.#failures[job]! <= RETRIES) this.faults.misplaced++;
     this.#end(channel, message, job);
   }
 
@@ -182,13 +177,15 @@ class RetriedJobs {
   }
 
   #check({ fields, properties }: ConsumeMessage, job: number, failures: number): void {
-    if (this.#copies[job]! > 1 || this.#losses[job]! > 0) return;
+    const counted: number = properties.headers?.['x-delivery-count'] ?? 0;
+    if (counted > failures) this.faults.miscounted++;
+    if (this.#copies[job]! > 1 || this.#mayLackAnswer[job] === 1) return;
     if (failures > RETRIES) this.faults.misplaced++;
     if (!fields.redelivered && this.#hasCome[job] === 1) this.faults.doubled++;
     this.#hasCome[job] = 1;
     const pauseMs = failures === 0 ? 0 : this.#pauseMs * 2 ** (failures - 1);
     if (nowMs() - this.#failedMs[job]! < pauseMs * EARLIEST) this.faults.early++;
-    if ((properties.headers?.['x-delivery-count'] ?? 0) < failures) this.faults.miscounted++;
+    if (counted < failures) this.faults.miscounted++;
   }
 }
 
