@@ -7,47 +7,17 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect, type Jobs, type Warren } from '../../src/client/client.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { STATES, TABLE, type Way } from '../harness/load/job-id-cases.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';
 import { runHere } from '../harness/nodes/run-warren.ts';
 import { type ClusterNode, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 /**
- * Each way into a job queue against each state of an earlier job with the same id (docs/use/deduplication.md). Each cell has its own queue.
+ * Each way into a job queue against each state of an earlier job with the same id, as the manual's table of job ids has them.
+ * Each cell has its own queue.
  * With `BROKER_PROGRAM`, the failure lists the cells in which another release differs.
  */
-
-/** `late`: the id has left the window. `forgotten`: done, and the queue has the id, but no state. */
-const STATES =
-  'waiting delayed running late-waiting late-running late-done done failed cancelled moved forgotten'.split(' ');
-
-/** S: stored. D: dropped as a duplicate. C: cancelled. A link fetches nothing while a job waits. */
-const TABLE = {
-  'jobs.publish': 'DDD DSS DDSDD',
-  'queue.publish': 'DDD SSS DDSDD',
-  amqp: 'DDD SSS DDSDD',
-  celery: 'DDD SSS DDSDD',
-  outbox: 'DDD SSS DDSDD',
-  'amqp-without-id': 'SSS SSS SSSSS',
-  'celery-without-id': 'SSS SSS SSSSS',
-  'outbox-without-id': 'SSS SSS SSSSS',
-  'schedule-without-id': 'SSS SSS SSSSS',
-  schedule: 'DDD DDS SSSSS',
-  shovel: 'DDD SSS DDSSD',
-  'remote-shovel': 'DDD SSS DDSSD',
-  'remote-shovel-once': 'DDD SSS DDSSD',
-  'remote-bridge': 'DDD SSS DDSSD',
-  'dead-letter-by-script': 'DDD SSS DSSDS',
-  'dead-letter-by-shovel': 'DDD SSS DSSSS',
-  'federated-queue': '-SS -SS SSSSS',
-  'pulling-bridge': 'SSS SSS SSSSS',
-  'ttl-queue': 'SSS SSS SSSSS',
-  replay: 'SSS SSS SSSSS',
-  'celery-retry': 'SSS SSS SSCSS',
-  redrive: 'SSS SSS SSCSS',
-  restore: 'SSS SSS SSCSS',
-};
-type Way = keyof typeof TABLE;
 
 /** The job of a cell has the name of its queue as its id. */
 interface Cell {
@@ -315,7 +285,7 @@ it.each(['calm', 'failover'])(
     const rows = new Map<Way, Cell[]>();
     // A backup takes time for each queue, so its row comes first.
     for (const way of new Set(['restore', ...Object.keys(TABLE)] as Way[])) {
-      const states = STATES.filter((_, i) => TABLE[way].replaceAll(' ', '')[i] !== '-');
+      const states = STATES.filter((_, i) => TABLE[way][i] !== '-');
       rows.set(way, await Promise.all(states.map(state => firstJob(round, way, state))));
       if (way === 'restore') await command('backup', backupOf(round));
     }
@@ -330,7 +300,7 @@ it.each(['calm', 'failover'])(
     }
     const found: Record<string, string> = {};
     for (const [way, cells] of rows) found[way] = await rowOf(way, cells).catch(String);
-    expect(found).toEqual(TABLE);
+    expect(found, `the letters stand for ${STATES.join(', ')}`).toEqual(TABLE);
   },
   600_000,
 );
