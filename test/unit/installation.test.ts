@@ -104,8 +104,8 @@ describe('the versions of Node.js that the manual names', () => {
       .find(line => line.includes(words))!
       .match(/\b\d\d\.\d+\b/g)!
       .map(version => `${version}.0`);
-  const [building, running] = ['| build Warren', '| run the built'].map(row =>
-    versionsIn('docs/operate/install.md', row),
+  const [building, running] = ['| Node.js, to build', '| Node.js, to run'].map(row =>
+    versionsIn('docs/reference/stability.md', row),
   );
   /** npm leaves out an optional package that wants another Node.js, but the native parts of the build tools are needed. */
   const unfit = (versions: readonly string[], withTools: boolean): string[] =>
@@ -114,10 +114,9 @@ describe('the versions of Node.js that the manual names', () => {
       .filter(([, { engines }]) => [...versions, '24.0.0', '26.0.0'].some(one => !satisfies(one, engines?.node ?? '*')))
       .map(([name]) => name);
 
-  it('fit each tool of the build, and are those of the README', () => {
+  it('fit each tool of the build', () => {
     expect(unfit(building!, true)).toEqual([]);
     expect(unfit(running!, true)).toContain('node_modules/vite');
-    expect(versionsIn('README.md', 'With Node.js')).toEqual(building);
   });
 
   it('fit each package that the program needs, and are those of package.json', () => {
