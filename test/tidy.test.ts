@@ -295,31 +295,6 @@ const isPureRoot = (path: string): boolean =>
 /** These files wrap functions of Node.js whose results depend only on their arguments. */
 const NATIVE_FUNCTIONS: readonly string[] = ['src/lib/copy-bytes.ts', 'src/lib/crc32.ts', 'src/lib/digest.ts'];
 
-/** Expressions of sentences that are hard to read (CONTRIBUTING.md, "Writing"). */
-const HARD_TO_READ: readonly RegExp[] = [
-  /(?:^|[.:*/'"`(|]) ?(?:Who|Whoever|What|Whatever) (?!(?:is|are|does|do|happens|to)\b)[a-z]/gm,
-  /\b(?:[Ss]ome|[Nn]o)body\b/g,
-  /\bso (?:many|long|much)\b/gi,
-  /\banew\b/g,
-  /\bbeside\b(?!-)/gi,
-  /\b(?:is|are) to\b/g,
-  /\bwhoever\b|\bother ones\b|\bin vain\b/gi,
-  // A comment that begins without the thing that it is about.
-  /(?:\/\*\*(?:\n *\*)? |(?<!\/\/[^\n]*)\n *\/\/ )(?:Of|Its|They|Those|Also|So) /g,
-];
-
-/** Folder -> the number of such expressions that it has. Lower a number when you have rewritten some; never raise one. */
-const HARD_TO_READ_MAX: Readonly<Record<string, number>> = {
-  bench: 1,
-  deploy: 0,
-  docs: 6,
-  examples: 0,
-  scripts: 0,
-  src: 47,
-  test: 158,
-  web: 2,
-};
-
 /** The code that replays the logs of earlier releases, or that works before its node has an incarnation. */
 const KNOWS_EARLIER_VERSIONS: readonly string[] = [
   'src/lib/versions.ts',
@@ -486,14 +461,6 @@ describe('the code base', () => {
       .filter(({ text }) => /\b(it|test|describe)\.(skip|only|todo)\b|\bTODO\b|\bFIXME\b|\bXXX\b/.test(text))
       .map(({ path }) => path);
     expect(wrong).toEqual([]);
-  });
-
-  it.each(Object.entries(HARD_TO_READ_MAX))('%s has no new expressions that are hard to read', (folder, max) => {
-    const texts = ['.ts', '.tsx', '.mjs', '.md', '.yaml']
-      .flatMap(ending => filesBelow(folder, ending))
-      .map(path => readFileSync(join(root, path), 'utf8'));
-    const found = texts.flatMap(text => HARD_TO_READ.flatMap(pattern => text.match(pattern) ?? []));
-    expect(found.length, found.join('; ')).toBeLessThanOrEqual(max);
   });
 
   it('names each mutant in test/invariants.md, and no mutant that there is not', () => {

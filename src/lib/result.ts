@@ -1,4 +1,4 @@
-/** The answer of a function that can fail for a reason that its caller must handle (CONTRIBUTING.md, "How a function fails"). */
+/** The answer of a function that can fail for a reason that its caller must handle (docs/develop/errors.md). */
 export type Result<Value, Reason> = Success<Value> | Failure<Reason>;
 
 interface Success<Value> {
