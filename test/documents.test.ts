@@ -9,32 +9,26 @@ const foldersIn = (path: string): string[] =>
     .filter(entry => entry.isDirectory())
     .map(entry => entry.name);
 const folders = foldersIn('').filter(folder => folder !== 'gen');
-const documents = [
-  'README.md',
-  'CHANGELOG.md',
-  'CONTRIBUTING.md',
-  'bench/README.md',
-  'scripts/README.md',
-  'test/README.md',
-  'test/invariants.md',
-  'src/README.md',
-  'src/lib/versions.md',
-  ...folders.map(folder => `src/${folder}/README.md`),
-  ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter(name => name.endsWith('.md'))
-    .map(name => `docs/${name}`),
-].map(path => ({ path, text: read(path).replace(/^```[\s\S]*?^```/gm, '') }));
+/** Folders with installed or built files. */
+const IGNORED = /^\.|^(node_modules|dist|build|release)$/;
+const markdownIn = (folder: string): string[] =>
+  readdirSync(join(root, folder), { withFileTypes: true })
+    .filter(({ name }) => !IGNORED.test(name))
+    .flatMap(entry => (entry.isDirectory() ? markdownIn(join(folder, entry.name)) : join(folder, entry.name)))
+    .filter(path => path.endsWith('.md'));
+const withoutCode = (text: string): string => text.replace(/^ *```[\s\S]*?^ *```/gm, '');
+const documents = markdownIn('').map(path => ({ path, text: withoutCode(read(path)) }));
 
 /** As GitHub makes them of headings. */
 const anchorsOf = (text: string): readonly string[] =>
-  [...text.matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
+  [...withoutCode(text).matchAll(/^#+ (.*)$/gm)].map(([, heading]) =>
     heading!
       .toLowerCase()
       .replace(/[^\w\- ]/g, '')
       .replaceAll(' ', '-'),
   );
 
-it('links lead to files and headings that are there', () => {
+it('the relative links of all Markdown files lead to files and headings that are there', () => {
   const dead = documents.flatMap(({ path, text }) =>
     [...text.matchAll(/\]\((?!https?:)([^)#]*)#?([^)]*)\)/g)]
       .filter(([, file, anchor]) => {
