@@ -28,25 +28,28 @@ import { type Break, Lease } from './lease.ts';
 import { Message } from './message.ts';
 import { GIVEN_BACK, inRequests, type Settled, Settlements } from './settlements.ts';
 
-/** The options of a consumer. */
+/** The options of `Queue.consume`. */
 export interface ConsumeOptions {
   /**
-   * The maximum number of unsettled messages that the consumer holds. Set 1 for jobs that take minutes, so that the others stay in the
-   * queue for idle consumers.
+   * The maximum number of unacknowledged messages that the consumer holds; 0 means no limit. Set 1 for jobs that take minutes, so that
+   * the other jobs stay in the queue for idle consumers. Default: 100.
    */
   readonly prefetch?: number;
-  /** Refuses other consumers of the queue. */
+  /** If true, this must be the only consumer of the queue, and others are refused. Default: false. */
   readonly exclusive?: boolean;
-  /** Consumers with a higher priority receive messages first. */
+  /** The consumer's priority: consumers with a higher one receive messages first. Default: 0. */
   readonly priority?: number;
   /**
-   * If a message is not settled within this time, it returns to the queue, and the consumer ends with an error. Replaces the queue's own
-   * timeout.
+   * The acknowledgement timeout in milliseconds; 0 means none. If a message is not acknowledged, retried or rejected in time, it is
+   * requeued, and the consumer ends with the error `ACKNOWLEDGEMENT_TIMEOUT`. Default: the queue's timeout.
    */
   readonly consumerTimeoutMs?: number;
-  /** The first message to read from a stream: its first or last message, the next new one, an offset, a time, or an age such as `1h`. */
+  /**
+   * Where to start reading a stream queue: at its `first` or `last` message, at the `next` new one, at an offset, at a time, or at an age
+   * such as `1h`. Default: `next`.
+   */
   readonly from?: 'first' | 'last' | 'next' | number | Date | (string & {});
-  /** The name of this consumer for operators. */
+  /** A name for the consumer (its consumer tag), which operators see in lists. */
   readonly name?: string;
 }
 
@@ -57,7 +60,10 @@ interface ConsumerSettings extends ConsumeOptions {
 
 /** The options of a graceful shutdown. */
 export interface StopOptions {
-  /** The maximum time for which messages that a loop has begun may still be settled. Without it, `stop` waits for all of them. */
+  /**
+   * How long to wait for the messages that are being processed, in milliseconds. Those that are still unacknowledged then are requeued.
+   * Default: no limit.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -95,8 +101,8 @@ type Result = IteratorResult<Message, undefined>;
 const DONE: Result = { done: true, value: undefined };
 
 /**
- * The messages of a queue, without an end. Several loops can share a consumer; each message goes to one of them. Leaving a `for await` loop
- * closes the consumer, and unsettled messages return to the queue.
+ * An endless async iterator over the messages of a queue. Several `for await` loops can share one consumer, and each message goes to one
+ * of them. Leaving a loop closes the consumer, and requeues its unacknowledged messages.
  */
 export class Consumer implements AsyncIterableIterator<Message, undefined> {
   readonly #link: Link;
@@ -153,6 +159,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     return this;
   }
 
+  /** Waits for the next message. The result is `done` when the consumer has been stopped or closed. */
   next(): Promise<Result> {
     const isOnlyLoop = this.#waiting.length === 0 && this.#unsettled.size === this.#messages.length;
     if (this.#messages.length > 0 && isOnlyLoop && mayHandOut()) return Promise.resolve(this.#handOut());
@@ -171,8 +178,8 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
   }
 
   /**
-   * Ends the consumer before a restart: no loop gets another message. Messages that no loop has begun return to the queue at once, and
-   * those that are still unsettled after `timeoutMs` follow. None of this counts as a failure.
+   * Stops the consumer gracefully: its loops get no further messages, and prefetched messages are requeued at once. It waits for the
+   * messages that are being processed, and requeues those that are left after `timeoutMs`. No requeue counts as a failed attempt.
    */
   stop(options?: StopOptions): Promise<void> {
     const { timeoutMs } = checked<StopOptions>('stop', options, STOP, this.#link.notices.warn);
@@ -240,7 +247,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     return [...this.#unsettled].slice(this.#unsettled.size - count);
   }
 
-  /** Ends all loops. Unsettled messages return to the queue. */
+  /** Closes the consumer at once: its loops end, and its unacknowledged messages are requeued. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
       .then(() => this.#endLeases())
@@ -285,6 +292,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
       this.#keep(lease, stream, { length: 'short' }, []);
   }
 
+  /** Closes the consumer. JavaScript calls it when you leave a `for await` loop. */
   async return(): Promise<Result> {
     await this.close();
     return DONE;

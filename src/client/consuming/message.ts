@@ -12,17 +12,23 @@ import { type Body, delay, messageWith } from '../values/outgoing.ts';
 import type { Hold } from './hold.ts';
 import type { Settled } from './settlements.ts';
 
-/** The reason of a failure. */
+/** Says why a message has failed, when you retry or reject it. */
 export interface Failure {
-  /** A text, or a thrown value, to which its innermost cause is added. The first 1,024 bytes are kept. */
+  /**
+   * Why the message has failed, as a string or a caught error; operators see it. For an error, its innermost `cause` is appended. The
+   * first 1,024 bytes are kept.
+   */
   readonly reason?: unknown;
 }
 
-/** The options of a retry. */
+/** The options of `Message.retry` and `RetryError`. */
 export interface RetryOptions extends Failure {
-  /** The delay before the next attempt, at most a year. Default: the queue's delay. */
+  /** The delay before the next attempt in milliseconds, at most a year. Default, and with 0: the queue's retry delay. */
   readonly afterMs?: number;
-  /** `false`: the message is not at fault, and the attempt does not count as a failure. */
+  /**
+   * Whether the attempt counts towards the queue's delivery limit. Set false if the message is not at fault, for example because a
+   * service is down. Default: true.
+   */
   readonly counts?: boolean;
 }
 
@@ -32,17 +38,20 @@ const REJECT: Checks<Failure> = { reason: anything };
 export const RETRY: Checks<RetryOptions> = { ...REJECT, afterMs: delay, counts: flag };
 const SAVE = { percent: between(0, 100) };
 
-/** A delivered message. It belongs to this consumer until it is settled. */
+/**
+ * A message that was delivered to a consumer. Settle it with `ack`, `retry` or `reject`. These return false if they have no effect,
+ * because the message is already settled, or was requeued when the connection broke.
+ */
 export class Message {
   readonly #message: WireMessage;
   readonly #hold: Hold;
   readonly #warn: Warn;
   #progress: Progress | undefined;
-  /** Whether the message may have been delivered before. */
+  /** True if the message may have been delivered before, to this or another consumer. */
   readonly redelivered: boolean;
-  /** The number of earlier deliveries that failed. */
+  /** The number of earlier deliveries of this message that have failed. It is 0 in the first attempt. */
   readonly failures: number;
-  /** The position of the message in its stream; undefined in queues. */
+  /** The position of the message in a stream queue. It is undefined for other queues. */
   readonly offset: number | undefined;
 
   constructor({ message, redelivered, deliveryCount, streamOffset }: Delivery, hold: Hold, warn: Warn) {
@@ -54,25 +63,27 @@ export class Message {
     this.offset = streamOffset === undefined ? undefined : Number(streamOffset);
   }
 
-  /** For workers, which report a dropped result with its job. Applications have only the type of this class. */
+  /** Internal to the client: lets a worker settle the message. */
   static settle(message: Message, settled: Settled): boolean {
     return message.#settle(settled);
   }
 
-  /** For workers. */
+  /** Internal to the client: returns the state of the delivery to a worker. */
   static hold(message: Message): Hold {
     return message.#hold;
   }
 
-  /** For workers: a step that another attempt would repeat. */
+  /** Internal to the client: returns the name of a completed step that could not be saved, if there is one. */
   static unsavedStep(message: Message): string | undefined {
     return message.#progress?.unsavedStep;
   }
 
+  /** The body of the message, as bytes. */
   get body(): Uint8Array {
     return this.#message.body;
   }
 
+  /** Returns the body, decoded as UTF-8. */
   text(): string {
     const { buffer, byteOffset, length } = this.#message.body;
     return Buffer.from(buffer, byteOffset, length).toString();
@@ -84,8 +95,8 @@ export class Message {
   }
 
   /**
-   * Acknowledges the message, which leaves its queue. In a queue with `track`, `Queue.result` returns the result. A result above 64 KiB,
-   * or one that JSON cannot hold, is dropped with a warning.
+   * Acknowledges the message, which removes it from its queue. If the queue has the option `track`, it stores `result`, which
+   * `Queue.result` returns. A result that is above 64 KiB, or cannot be written as JSON, is dropped with a warning.
    */
   ack(options?: { readonly result?: Body }): boolean {
     if (options === undefined) return this.#settle(ACKNOWLEDGED);
@@ -97,8 +108,8 @@ export class Message {
   }
 
   /**
-   * Returns the message to its queue as failed. It is delivered again after `afterMs`, or after the delay in the queue's arguments, or at
-   * once. With `counts: false`, the message is not at fault: the attempt does not count as a failure, and no reason is stored.
+   * Requeues the message as failed. It is delivered again after `afterMs`, or else after the queue's retry delay, if there is one. With
+   * `counts: false`, the attempt does not count as a failure, and no reason is stored.
    */
   retry(options?: RetryOptions): boolean {
     const { afterMs = 0, counts = true, reason } = checked<RetryOptions>('retry', options, RETRY, this.#warn);
@@ -106,7 +117,7 @@ export class Message {
     return this.#settle({ how: counts ? 'retry' : 'release', pauseMs: afterMs, reason: reasonOf(reason) });
   }
 
-  /** Rejects the message. It leaves its queue for the queue's dead-letter exchange, or is deleted if there is none. */
+  /** Rejects the message without requeueing it. It goes to the queue's dead-letter exchange, or is deleted if there is none. */
   reject(options?: Failure): boolean {
     const { reason } = checked<Failure>('reject', options, REJECT, this.#warn);
     this.#checkInQueue('reject');
@@ -122,15 +133,14 @@ export class Message {
       throw invalid(`${call} is not possible in a stream, which keeps its messages: use ack`);
   }
 
-  /** The last progress that this or an earlier attempt has saved with `saveProgress`. */
+  /** The value that this or an earlier attempt has last saved with `saveProgress`. It is undefined if there is none. */
   get progress(): unknown {
     return this.#progressed.value;
   }
 
   /**
-   * Saves how far the job has come. Resolves when this is stored: if the attempt fails, the next one receives it as `progress`. The
-   * acknowledgement timeout of the consumer begins again. Operators see `percent`, a number from 0 to 100. A value that cannot be saved
-   * gives a warning.
+   * Saves a checkpoint of at most 4 KiB as JSON, and restarts the acknowledgement timeout. If this attempt fails, the next one finds the
+   * value in `progress`. `percent`, from 0 to 100, is shown to operators. A value that cannot be saved causes a warning, not an error.
    */
   saveProgress(progress: unknown, options?: { readonly percent?: number }): Promise<void> {
     const { percent } = checked<{ percent?: number }>('saveProgress', options, SAVE, this.#warn);
@@ -138,9 +148,9 @@ export class Message {
   }
 
   /**
-   * Runs a part of the job once: if an earlier attempt has completed this step, returns its result. A step that was interrupted is run again, so
-   * what it does must be repeatable: `stepKey` is an idempotency key for it. Throws a `PermanentError` if the earlier result was dropped,
-   * or if the job has no room for another step. No step begins after the message was settled or lost.
+   * Runs a named part of the job and saves its result, so that a later attempt skips that part and gets the saved result. An interrupted
+   * step runs again, so make it idempotent, for example with `stepKey`. Throws if the message is already settled or requeued. Throws a
+   * `PermanentError` if an earlier attempt could not save the step's result, or if the job's 4 KiB for steps and progress are full.
    */
   async step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result> {
     const [given, begin] = [text('the name of a step', name), callback<typeof run>('run', run)];
@@ -152,7 +162,7 @@ export class Message {
     });
   }
 
-  /** A text that is the same in all attempts of this step. The message must have an id. */
+  /** Returns an idempotency key for a step: a string that is the same in every attempt. Throws if the message has no id. */
   stepKey(name: string): string {
     const id = this.messageId ?? this.correlationId;
     if (id === undefined) throw new WarrenError('INVALID', 'a message without an id has no step keys');
@@ -179,62 +189,75 @@ export class Message {
   }
 
   /**
-   * Aborted within seconds when the message was cancelled in a queue with `track`, or is delivered again because the connection has broken.
+   * A signal to stop processing the message. It is aborted when the message is cancelled in a queue with the option `track`, or when it
+   * is requeued because the connection has broken.
    */
   get signal(): AbortSignal {
     return this.#hold.signal(this.messageId ?? this.correlationId);
   }
 
+  /** The exchange that the message was published to. It is empty for the default exchange. */
   get exchange(): string {
     return this.#message.exchange;
   }
 
+  /** The routing key that the message was published with. */
   get routingKey(): string {
     return this.#message.routingKey;
   }
 
+  /** The headers of the message, by name. */
   get headers(): Readonly<Record<string, Value>> {
     return fromFields(this.#message.headers);
   }
 
+  /** The priority that the publisher has set, from 0 to 255. It is 0 if none was set. */
   get priority(): number {
     return this.#message.priority ?? 0;
   }
 
+  /** The timestamp that the publisher has set, in whole seconds, if any. */
   get timestamp(): Date | undefined {
     const { timestampSeconds } = this.#message;
     return timestampSeconds === undefined ? undefined : new Date(Number(timestampSeconds) * 1_000);
   }
 
+  /** The id that the publisher has given the message, if any. */
   get messageId(): string | undefined {
     return this.#message.messageId;
   }
 
-  /** The group of the message. Queues with groups deliver messages of one group one after the other. */
+  /** The message group, if the publisher has set one. A queue with groups delivers the messages of each group in order. */
   get group(): string | undefined {
     return this.#message.group;
   }
 
+  /** The id that links a reply to its request, if the publisher has set one. */
   get correlationId(): string | undefined {
     return this.#message.correlationId;
   }
 
+  /** The name of the queue that a reply should be sent to, if the publisher has set one. */
   get replyTo(): string | undefined {
     return this.#message.replyTo;
   }
 
+  /** The application's name for the kind of message, if the publisher has set one. */
   get type(): string | undefined {
     return this.#message.type;
   }
 
+  /** The name of the publishing application, if the publisher has set one. */
   get appId(): string | undefined {
     return this.#message.appId;
   }
 
+  /** The MIME type of the body, such as `application/json`, if the publisher has set one. */
   get contentType(): string | undefined {
     return this.#message.contentType;
   }
 
+  /** The encoding of the body, such as `gzip`, if the publisher has set one. The client does not decode the body. */
   get contentEncoding(): string | undefined {
     return this.#message.contentEncoding;
   }

@@ -8,9 +8,12 @@ import { JSON_TYPE } from '../values/outgoing.ts';
 import type { JobQuestions } from './job-questions.ts';
 import { progressIn } from './progress.ts';
 
-/** The state of a message in its queue (docs/use/job-state.md). Later brokers may return other states. */
+/** The state of a job or message, as recorded by a job queue or a queue with the option `track` (docs/use/job-state.md). */
 export interface MessageState {
-  /** `unknown`: the queue has had no message with this id since `trackedSince`. */
+  /**
+   * The name of the state. `waiting`, `delayed` and `running` mean that the message has not ended. `unknown` means that the queue has no
+   * record of the id. The others say how it has ended, such as `done` (acknowledged) or `failed`. Later releases may add states.
+   */
   readonly state:
     | 'unknown'
     | 'waiting'
@@ -26,23 +29,23 @@ export interface MessageState {
     | 'moved'
     | 'replaced'
     | (string & {});
-  /** The number of attempts, including the present one. */
+  /** The number of attempts to process the message, including a running one. It is 0 before the first delivery. */
   readonly attempts: number;
-  /** When the message ended, since when a consumer has it, or until when it is delayed. */
+  /** When an ended message ended, when a running one was delivered, or when a delayed one is due. It is undefined otherwise. */
   readonly time: Date | undefined;
-  /** The time from the last delivery to the end. Undefined: the message has not ended, or not with a consumer. */
+  /** The time in milliseconds from the message's last delivery to its end. It is undefined unless a consumer has ended it. */
   readonly tookMs: number | undefined;
-  /** The client that has the message, or had it last. */
+  /** The name of the client that is processing the message, or that made the last attempt. It is undefined if there is none. */
   readonly worker: string | undefined;
-  /** The reason of the last failure. In the state `done`: why the result is missing. */
+  /** The reason that a consumer gave for the last failure, if any. In the state `done`, it says why the result was dropped. */
   readonly reason: string | undefined;
-  /** The progress that a consumer last saved with `Message.saveProgress`. Undefined: none, or the message has ended. */
+  /** The progress that a consumer has last saved with `saveProgress`. It is undefined if there is none, or if the message has ended. */
   readonly progress: { readonly value: unknown; readonly percent: number | undefined; readonly time: Date } | undefined;
-  /** Whether the message was cancelled while a consumer had it. It is then not delivered again. */
+  /** True if the message was cancelled while a consumer was processing it. It will not be retried. */
   readonly isCancelled: boolean;
-  /** The time since which the queue remembers its messages. */
+  /** The time back to which the queue remembers ended messages. A message that ended earlier has the state `unknown`. */
   readonly trackedSince: Date | undefined;
-  /** Set by a `cancel` that has deleted dead letters of the message: their number. */
+  /** The number of copies of the message that `cancel` has deleted from dead-letter queues. It is absent if there were none. */
   readonly deletedDeadLetters?: number;
 }
 

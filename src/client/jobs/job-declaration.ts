@@ -5,7 +5,10 @@ import { type Checks, whole } from '../values/checks.ts';
 import { WarrenError } from '../values/errors.ts';
 import { type Schema, standardSchema } from './schema.ts';
 
-/** The settings of a job queue. A call with any of them replaces all earlier ones; a call with none keeps them. */
+/**
+ * The settings of a job queue. If `Warren.jobs` is called with any of them, they replace all earlier settings of the queue. If it is
+ * called with none, the queue keeps its settings.
+ */
 export interface JobSettings
   extends Pick<
     QueueArgumentOptions,
@@ -17,33 +20,33 @@ export interface JobSettings
     | 'circuitBreaker'
     | 'deduplicationHeader'
   > {
-  /** The maximum number of attempts, including the first. The job then moves to the queue `NAME.failed`. Default: 10. */
+  /** The maximum number of attempts at a job, including the first. If all fail, the job moves to the queue `NAME.failed`. Default: 10. */
   readonly attempts?: number;
-  /** The delay before the first retry. Default: 5 seconds. */
+  /** The delay before the first retry of a failed job, in milliseconds. Default: 5,000. */
   readonly retryAfterMs?: number;
-  /** The maximum delay before a retry. Default: one hour, or `retryAfterMs` if that is longer. */
+  /** The maximum delay before a retry, in milliseconds. Default: one hour, or `retryAfterMs` if that is longer. */
   readonly retryAfterMsMax?: number;
-  /** The factor between one delay and the next, a whole number. Default: 2. */
+  /** The whole number by which the retry delay is multiplied after each failure (exponential backoff). Default: 2. */
   readonly retryMultiplier?: number;
-  /** The random part of each delay, in percent. Default: 20. */
+  /** The maximum percentage by which each retry delay is randomly shortened, to spread out retries. Default: 20. */
   readonly retryJitter?: number;
-  /** The time for which states and results of ended jobs are kept: `12h`, `7D`. Default: one day. */
+  /** How long the queue keeps the states and results of ended jobs, as a duration such as `12h` or `7D`. Default: one day. */
   readonly track?: string;
-  /** The maximum number of kept states. Default: 100,000. */
+  /** The maximum number of ended jobs whose states and results are kept. The oldest are deleted first. Default: 100,000. */
   readonly trackMax?: number;
-  /** The time for which a job with the same id is a duplicate, up to 7 days. Default: one day. */
+  /** The deduplication window in milliseconds, up to 7 days: within it, a second job with the same id is dropped. Default: one day. */
   readonly cacheTtlMs?: number;
-  /** The maximum number of ids that are kept to recognise duplicates. Default: 100,000. */
+  /** The maximum number of job ids that the queue remembers for deduplication. Default: 100,000. */
   readonly cacheSize?: number;
-  /** With this number of waiting jobs, the queue refuses new ones. Default: no limit. */
+  /** The maximum number of waiting jobs. When the queue is full, `publish` rejects with `REJECTED`. Default: no limit. */
   readonly maxMessages?: number;
 }
 
-/** The options of `Warren.jobs`. `groupHeader` and `maxPriority` are fixed when the queue is created. */
+/** The options of `Warren.jobs`. `groupHeader` and `maxPriority` cannot be changed after the queue is created. */
 export interface JobsOptions<Data = unknown, Input = Data>
   extends JobSettings,
     Pick<QueueArgumentOptions, 'groupHeader' | 'maxPriority'> {
-  /** Checks the data of each job when it is published, and before it runs. The handler gets the schema's output. */
+  /** A schema, such as one of Zod, that validates each job's data when it is published and before it runs. The handler gets its output. */
   readonly schema?: Schema<Input, Data>;
 }
 

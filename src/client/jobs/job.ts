@@ -7,30 +7,41 @@ import type { Value } from '../values/fields.ts';
 /** The header by which job queues recognise duplicates, unless they name another. */
 export const ID_HEADER = 'x-deduplication-header';
 
-/** One attempt at a job, as its handler sees it. */
+/** The current attempt at a job. A worker's handler gets it as its second argument. */
 export interface Job {
-  /** The job's id, which is the same in all attempts. Undefined only if another client has published the job without one. */
+  /**
+   * The job's id, which is the same in all attempts. It is undefined only if another kind of client has published the job without an id.
+   */
   readonly id: string | undefined;
-  /** The number of this attempt, from 1. Attempts that did not count as failures are left out. */
+  /** The number of this attempt, starting at 1. Earlier attempts that did not count as failures, such as at a shutdown, are not counted. */
   readonly attempt: number;
-  /** The headers of the job's message, without those for deduplication and progress. */
+  /** The headers that the job was published with, except those that the client uses for deduplication and progress. */
   readonly headers: Readonly<Record<string, Value>>;
-  /** Aborted after `timeoutMs`, when the job is cancelled, when no node renews its lease in time, and at the deadline of `stop`. */
+  /**
+   * A signal to stop working on the job. It is aborted when the worker's `timeoutMs` has passed, when the job is cancelled, when `stop`
+   * reaches its timeout, or when the worker has been unable to reach the cluster for too long.
+   */
   readonly signal: AbortSignal;
-  /** The last value that this or an earlier attempt has saved with `saveProgress`. */
+  /** The value that this or an earlier attempt has last saved with `saveProgress`. It is undefined if there is none. */
   readonly progress: unknown;
-  /** Saves how far the job has come, for the next attempt and for `status`. Operators see `percent`, from 0 to 100. */
+  /**
+   * Saves a checkpoint of at most 4 KiB as JSON, which the next attempt finds in `progress`, and `status` returns. `percent`, from 0 to
+   * 100, is shown to operators.
+   */
   saveProgress(progress: unknown, options?: { readonly percent?: number }): Promise<void>;
-  /** Runs a part of the job, unless an earlier attempt has completed it. Returns its result, which is saved as JSON if it fits. Throws if this attempt is over. */
+  /**
+   * Runs a named part of the job and saves its result as JSON, so that a later attempt skips that part and gets the saved result. An
+   * interrupted step runs again. Throws if this attempt has already ended.
+   */
   step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result>;
 }
 
 /** Throw this error from a handler to choose the delay before the next attempt: `new RetryError({ afterMs: 60_000 })`. */
 export class RetryError extends Error {
   override name = 'RetryError';
-  /** The delay. 0: that of the queue. */
+  /** The delay before the next attempt in milliseconds. 0 means the queue's retry delay. */
   readonly afterMs: number;
-  /** Whether the attempt counts as a failure. */
+  /** Whether this attempt counts towards the job's maximum number of attempts. */
   readonly counts: boolean;
 
   constructor(options?: RetryOptions) {

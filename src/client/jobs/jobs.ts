@@ -15,27 +15,36 @@ import type { Declaration, EffectiveArguments } from './job-declaration.ts';
 import { type Schema, validated } from './schema.ts';
 import { WORK, Worker, type WorkOptions } from './worker.ts';
 
-/** The options of a job. */
+/** The options of `Jobs.publish`. */
 export interface JobOptions extends Pick<PublishOptions, 'delayMs' | 'headers' | 'signal'> {
-  /** The queue stores one job for each id, by default within a day, and for as long as that job waits. Default: a UUID. */
+  /**
+   * The job's id, for its state and for deduplication. A job is dropped as a duplicate if one with the same id is still waiting, or was
+   * published within the queue's `cacheTtlMs` (by default a day). Default: a random UUID.
+   */
   readonly id?: string;
-  /** Jobs of one group run one after the other. The queue needs `groupHeader`. */
+  /**
+   * The job's group, such as a customer's id. The jobs of a group run in order, by default one at a time. The queue needs the option
+   * `groupHeader`.
+   */
   readonly group?: string;
-  /** Jobs with a higher priority run first. The queue needs `maxPriority`. */
+  /** The job's priority, from 0 to 255; jobs with a higher one run first. The queue needs the option `maxPriority`. */
   readonly priority?: number;
 }
 
-/** The times of a schedule: either `cron` or `every`. */
+/** Says when a schedule publishes its job. Set either `cron` or `every`. */
 export interface ScheduleOptions {
-  /** A cron expression, such as `0 3 * * *`. */
+  /** The times of the runs as a cron expression, such as `0 3 * * *`. */
   readonly cron?: string;
-  /** An interval, such as `30s`, `10m`, `1h` or `7d`. */
+  /** The interval between runs, such as `30s`, `10m`, `1h` or `7d`. */
   readonly every?: string;
   /** The time zone of `cron`, such as `Europe/Berlin`. Default: UTC. */
   readonly zone?: string;
-  /** The missed runs that are published after the cluster was down. Default: `last`. */
+  /** Which of the runs that were missed while the cluster was down are made up afterwards. Default: `last`. */
   readonly missed?: 'none' | 'last' | 'all';
-  /** The id of all runs. A run is then skipped while an earlier one waits or runs. Default: each run has its own, and none is skipped. */
+  /**
+   * A job id for all runs, which prevents overlaps: a run is skipped while the previous one is waiting or running. By default, each run
+   * has its own id, and none is skipped.
+   */
   readonly id?: string;
 }
 
@@ -49,11 +58,14 @@ const SCHEDULE: Checks<Record<keyof ScheduleOptions, string>> = {
   id: nonEmptyText,
 };
 
-/** A job by its id. Any process can get a handle with `Jobs.job`. */
+/** A reference to a published job, with which you can await, inspect or cancel it. Any process can get one with `Jobs.job(id)`. */
 export class JobHandle<Result = unknown> {
-  /** The id that the publisher has chosen, or a UUID. */
+  /** The job's id: the one that the publisher has chosen, or a random UUID. */
   readonly id: string;
-  /** Whether `publish` has stored nothing, because an earlier job has this id. Always false with nodes before 0.8.0. */
+  /**
+   * True if `publish` has dropped the job as a duplicate; the handle then refers to the earlier job with the same id. It is always false
+   * with nodes before 0.8.0.
+   */
   readonly isDuplicate: boolean;
   readonly #queue: Queue;
 
@@ -63,30 +75,36 @@ export class JobHandle<Result = unknown> {
     this.id = id;
   }
 
-  /** Waits until the job is done, and returns what its handler has returned. Rejects with `NO_RESULT` if it ends in another way. */
+  /**
+   * Waits until the job is done, and returns its handler's return value. Rejects with `NO_RESULT` if the job has finally failed, was
+   * cancelled, or is unknown.
+   */
   async result(options?: WaitOptions): Promise<Result> {
     return (await this.#queue.result(this.id, checked<WaitOptions>('result', options, WAIT))) as Result;
   }
 
-  /** The present state of the job. */
+  /** Returns the current state of the job. */
   status(): Promise<MessageState> {
     return this.#queue.status(this.id);
   }
 
-  /** `for await (const state of job.watch())`: the present state, and each further one until the job has ended. */
+  /** Yields the job's current state, and then each change until the job has ended: `for await (const state of job.watch())`. */
   watch(options?: WaitOptions): AsyncGenerator<MessageState, void, undefined> {
     return this.#queue.watch(this.id, checked<WaitOptions>('watch', options, WAIT));
   }
 
-  /** Cancels the job, and returns its state. No further attempt starts, and the signal of a running one is aborted. */
+  /** Cancels the job, and returns its new state. No further attempt starts, and the `signal` of a running attempt is aborted. */
   cancel(): Promise<MessageState> {
     return this.#queue.cancel(this.id);
   }
 }
 
-/** A job queue. Publishers give `Input`, and handlers get `Data` and return `Result`. Only a schema makes `Input` differ from `Data`. */
+/**
+ * A job queue, as `Warren.jobs` returns it. `publish` takes data of the type `Input`; handlers get `Data`, and return `Result`. `Input`
+ * differs from `Data` only if a schema transforms the data.
+ */
 export class Jobs<Data = unknown, Result = unknown, Input = Data> {
-  /** The underlying queue, for counts, bindings and single messages. */
+  /** The underlying queue, with which you can count, purge or bind it. */
   readonly queue: Queue;
   readonly #broker: Broker;
   readonly #arguments: EffectiveArguments;
@@ -103,7 +121,10 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
     this.#checked = new CheckedPublishes(broker.link, name);
   }
 
-  /** Publishes a job with JSON data. Resolves when it is on disk on a majority of the replicas. A duplicate gets the first job's handle. */
+  /**
+   * Publishes a job, whose data is sent as JSON. Resolves with its handle when a majority of the queue's replicas has it on disk. If the
+   * job is a duplicate, the handle refers to the earlier job.
+   */
   async publish(data: Input, options?: JobOptions): Promise<JobHandle<Result>> {
     const given = checked<JobOptions>('publish', options, JOB);
     const { id = randomUUID(), ...others } = given;
@@ -132,12 +153,15 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
     return new JobHandle(this.queue, id, isDuplicate);
   }
 
-  /** The handle of a job that was published earlier. */
+  /** Returns the handle of a job that was published earlier, by its id. It does not check that the job exists. */
   job(id: string): JobHandle<Result> {
     return new JobHandle(this.queue, nonEmptyText('id', id));
   }
 
-  /** Starts a worker. When the handler returns, the job is done, with that result. When it throws, the job is retried. */
+  /**
+   * Starts a worker that calls the handler for each job. If the handler returns, the job is done, and the return value is its result. If
+   * the handler throws, the job is retried.
+   */
   work(handler: (data: Data, job: Job) => Result | PromiseLike<Result>, options?: WorkOptions): Worker {
     callback('the handler', handler);
     if (this.#broker.link.isClosed) throw closed();
@@ -151,7 +175,10 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
     });
   }
 
-  /** Lets the cluster publish a job at these times, until `unschedule`. Call it at each start: an operator's pause stays. */
+  /**
+   * Creates or updates a named schedule, by which the cluster publishes a job with this data repeatedly until `unschedule`. It is safe to
+   * call at each start of your program; a schedule that an operator has paused stays paused.
+   */
   async schedule(name: string, times: ScheduleOptions, data: Input): Promise<void> {
     const { link } = this.#broker;
     const path = this.#schedulePath(name);
@@ -167,7 +194,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
     for (const warning of warnings) link.notices.warn(`schedule '${this.queue.name}/${name}': ${warning}`);
   }
 
-  /** Deletes a schedule, if it exists. */
+  /** Deletes the schedule with this name, if it exists. */
   async unschedule(name: string): Promise<void> {
     await this.#broker.link.api('DELETE', this.#schedulePath(name));
   }

@@ -12,13 +12,16 @@ import { PermanentError } from '../values/permanent-error.ts';
 import { inSpan } from '../values/tracing.ts';
 import { Attempt, type Job, RetryError } from './job.ts';
 
-/** The options of a worker. */
+/** The options of `Jobs.work`. */
 export interface WorkOptions {
   /** The maximum number of jobs that this worker runs at a time. Default: 1. */
   readonly concurrency?: number;
-  /** After this time, at most a day, `job.signal` is aborted. Five seconds later, the attempt fails. The time in which `step` and `saveProgress` wait for the broker does not count. Default: no limit. */
+  /**
+   * The time limit for one attempt in milliseconds, at most a day. When it has passed, `job.signal` is aborted; if the handler still runs
+   * 5 seconds later, the attempt fails. Time in which `step` and `saveProgress` wait for the broker does not count. Default: no limit.
+   */
   readonly timeoutMs?: number;
-  /** Returns true for an error after which no retry can help. The job is then dead-lettered at once. */
+  /** Decides whether an error of the handler is permanent. If it returns true, the job is dead-lettered at once instead of retried. */
   readonly isPermanent?: (error: unknown) => boolean;
 }
 
@@ -42,11 +45,11 @@ interface WorkerSettings extends WorkOptions {
 /** Runs an attempt with the parsed JSON of its job. */
 type Handle = (data: unknown, job: Job) => unknown;
 
-/** Runs the jobs of a queue until it is stopped. */
+/** A worker, as `Jobs.work` returns it. It runs the jobs of one queue until it is stopped. */
 export class Worker {
   /**
-   * Resolves when the worker has stopped. Rejects if it cannot go on, because its queue was deleted or its user has lost a permission.
-   * If the application does not handle that, the process ends.
+   * Resolves when the worker has stopped. Rejects if the worker cannot continue, for example because its queue was deleted or its user
+   * has lost a permission. If you do not handle that rejection, Node.js ends the process.
    */
   readonly ended: Promise<void>;
   readonly #broker: Broker;
@@ -69,12 +72,15 @@ export class Worker {
     for (let i = 0; i < concurrency; i++) this.#loop().catch(end);
   }
 
-  /** Takes no further job, and waits for the running ones. After `timeoutMs`, they return to the queue without a failure. */
+  /**
+   * Stops the worker gracefully: it takes no further job, and waits for the running ones. Jobs that still run after `timeoutMs` are
+   * requeued, which does not count as a failed attempt.
+   */
   async stop(options?: StopOptions): Promise<void> {
     await this.#messages.stop(checked<StopOptions>('stop', options, STOP));
   }
 
-  /** `await using` stops the worker, and waits 20 seconds for running jobs. */
+  /** Supports `await using`: calls `stop`, and waits up to 20 seconds for running jobs. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop(DISPOSAL);
   }

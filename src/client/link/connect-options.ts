@@ -22,22 +22,38 @@ import type { Listeners } from './notices.ts';
 
 /** The options of `connect`. */
 export interface ConnectOptions extends Listeners {
-  /** Default: the user in the certificate of `tls`. Without one, `guest` with the password `guest`. */
+  /** The user name to log in with. Default: `guest`, or the user named in the client certificate if `tls` has one. */
   readonly user?: string;
+  /** The password to log in with. Default: `guest`. */
   readonly password?: string;
-  /** Returns an OAuth 2.0 token, which replaces user and password. Called for each connection, and once more if the token is refused. */
+  /**
+   * A function that returns an OAuth 2.0 access token, to log in without user name and password. It is called for each connection, and
+   * once more if the token is refused.
+   */
   readonly token?: () => string | Promise<string>;
   /** The virtual host. Default: `/`. */
   readonly vhost?: string;
-  /** The name of this client for operators. */
+  /** A name for this client, which operators see in lists of connections and in job states. */
   readonly name?: string;
-  /** The release of this worker, such as `1.43`. It gets the messages that need this release or an earlier one. */
+  /**
+   * The version of your application, such as `1.43`. A message that requires a minimum version (header `x-needs-release`) is delivered
+   * only to clients with that version or a later one.
+   */
   readonly release?: string;
-  /** `true`: the nodes' certificates are signed by an authority that Node.js trusts, including those in `NODE_EXTRA_CA_CERTS`. */
+  /**
+   * Enables TLS, and changes the default port to 7671. With `true`, the client trusts the same certificate authorities as Node.js,
+   * including those in `NODE_EXTRA_CA_CERTS`. Default: no TLS.
+   */
   readonly tls?: boolean | TlsOptions;
-  /** The time limit for `connect` and declarations, over all nodes; 30 s by default. Publishes and consumers have none. */
+  /**
+   * How long `connect` and declarations keep trying the nodes, in milliseconds. Publishes and consumers wait without a limit. Default:
+   * 30,000.
+   */
   readonly timeoutMs?: number;
-  /** The module `@opentelemetry/api`. With it, jobs carry their trace context, and each publish and attempt has a span. */
+  /**
+   * Pass the module `@opentelemetry/api` to enable tracing: jobs then carry their trace context, and each publish and attempt gets a
+   * span.
+   */
   readonly otel?: OpenTelemetry;
 }
 

@@ -6,15 +6,15 @@ import { attempt } from '../../lib/attempt.ts';
 import { invalid, messageOf, WarrenError } from '../values/errors.ts';
 import type { Route } from './routes.ts';
 
-/** The certificates of a connection with TLS. */
+/** The certificates for a connection with TLS. */
 export interface TlsOptions {
-  /** The trusted authorities, in PEM. Default: those that Node.js trusts. */
+  /** The certificates of the trusted authorities, as the content of a PEM file. Default: the authorities that Node.js trusts. */
   readonly ca?: string | Uint8Array;
-  /** The client's certificate, in PEM. */
+  /** The client's certificate for mutual TLS, as the content of a PEM file. */
   readonly cert?: string | Uint8Array;
-  /** The key of the client's certificate, in PEM. */
+  /** The private key of the client's certificate, as the content of a PEM file. */
   readonly key?: string | Uint8Array;
-  /** The name in the nodes' certificates, if it differs from their addresses. */
+  /** The host name to expect in the nodes' certificates. Default: the host in each node's address. */
   readonly serverName?: string;
 }
 

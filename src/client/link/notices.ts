@@ -2,14 +2,17 @@ import { reportOf } from '../values/causes.ts';
 import type { Warn } from '../values/checks.ts';
 import { WarrenError } from '../values/errors.ts';
 
-/** `connected`: a node serves this client. `reconnecting`: calls wait for one. `closed`: the application has closed the client. */
+/**
+ * The state of a client's connection. It is `connected` while a node serves the client, `reconnecting` while the client looks for a node
+ * and calls wait, and `closed` after the application has closed the client.
+ */
 export type ConnectionState = 'connected' | 'reconnecting' | 'closed';
 
-/** The functions through which a client informs its application. */
+/** The callbacks through which the client reports events to your application. */
 export interface Listeners {
-  /** Called after each change of `Warren.state`. `reconnecting` comes with its reason. */
+  /** Called after each change of `Warren.state`. With the state `reconnecting`, it also gets the error that caused the change. */
   readonly onState?: (state: ConnectionState, reason?: WarrenError) => void;
-  /** Receives failed attempts and warnings, which no call throws. Default: they are written to standard error. */
+  /** Called with warnings, and with errors that no call can throw, such as those of job handlers. By default, they go to standard error. */
   readonly onError?: (error: WarrenError) => void;
 }
 

@@ -12,7 +12,7 @@ import type { OpenTelemetry } from '../values/tracing.ts';
 /** The maximum time for which `close` waits for confirms. */
 const CLOSE_TIMEOUT_MS = 10_000;
 
-/** The operations of queues and exchanges on their common connection. */
+/** Internal to the client: the connection that queues and exchanges share. Applications use `Warren` instead. */
 export class Broker {
   readonly link: Link;
   readonly otel: OpenTelemetry | undefined;
@@ -35,12 +35,12 @@ export class Broker {
     this.#optional = new Publisher(link, false);
   }
 
-  /** Checks the options of a call that only warns of unknown ones. */
+  /** Validates the options of a call. An unknown option causes a warning, not an error. */
   options<Options>(call: string, given: Options | undefined, checks: Checks<NoInfer<Options>>): Options {
     return checked<Options>(call, given, checks, this.link.notices.warn);
   }
 
-  /** Rejects instead of throwing. The method is not `async`, because that costs two more promises for each message. */
+  /** Publishes a message. Invalid arguments reject the promise; the method is not `async`, which would cost two more promises. */
   publish(
     exchange: string,
     routingKey: string,
@@ -65,13 +65,13 @@ export class Broker {
     }
   }
 
-  /** Lets `close` wait for this publish, too. */
+  /** Registers a publish that is still being prepared, so that `close` waits for it. */
   beforeClose(publish: Promise<void>): Promise<void> {
     this.#begun.add(publish);
     return publish.finally(() => this.#begun.delete(publish));
   }
 
-  /** A worker gives `ended`, which is called when the consumer has ended, with the error that has ended it. */
+  /** Creates a consumer. A worker passes `ended`, which is called when the consumer has ended, with the error if there was one. */
   consume(queue: string, options: ConsumeOptions, ended?: (error?: WarrenError) => void): Consumer {
     const consumer = new Consumer(this, queue, { ...options, isOfWorker: ended !== undefined }, error => {
       this.#consumers.delete(consumer);
@@ -81,7 +81,10 @@ export class Broker {
     return consumer;
   }
 
-  /** `timeoutMs` limits the consumers. Publishes keep the time that `close` gives them, unless only a frozen node is left. */
+  /**
+   * Stops all consumers, and then calls `close`. `timeoutMs` limits only the wait for the consumers. The wait for confirms is cut short
+   * only if no node answers.
+   */
   stop(options: StopOptions): Promise<void> {
     const stopped = Promise.all([...this.#consumers].map(consumer => consumer.stop(options))).then(() => this.close());
     const { timeoutMs } = options;

@@ -3,19 +3,21 @@ import { table, type Value } from '../values/fields.ts';
 import type { Body, PublishOptions } from '../values/outgoing.ts';
 import type { Broker } from './broker.ts';
 
-/** The options of an exchange. */
+/** The options of `Warren.exchange`. */
 export interface ExchangeOptions {
+  /** Whether the exchange is declared as durable, so that it survives restarts. Default: true. */
   readonly durable?: boolean;
-  /** Whether the exchange is deleted with its last binding. */
+  /** If true, the exchange is deleted when its last binding is removed. Default: false. */
   readonly autoDelete?: boolean;
-  /** Other arguments of AMQP 0-9-1. */
+  /** The AMQP arguments of the exchange, such as `alternate-exchange`. */
   readonly arguments?: Readonly<Record<string, Value>>;
 }
 
 export const EXCHANGE: Checks<ExchangeOptions> = { durable: flag, autoDelete: flag, arguments: table };
 
-/** An exchange of the cluster. It copies each message to all queues with a matching binding. */
+/** An exchange, which routes each message to all queues with a matching binding. */
 export class Exchange {
+  /** The name of the exchange. */
   readonly name: string;
   readonly #broker: Broker;
 
@@ -24,11 +26,15 @@ export class Exchange {
     this.name = name;
   }
 
-  /** Resolves when all queues that receive the message have stored it. Without such a queue it rejects, unless `mandatory` is false. */
+  /**
+   * Publishes a message, and resolves when all queues that it is routed to have stored it. If there is no such queue, it rejects with
+   * `UNROUTABLE`, unless the option `mandatory` is false.
+   */
   publish(routingKey: string, body: Body, options?: PublishOptions): Promise<void> {
     return this.#broker.publish(this.name, routingKey, body, options);
   }
 
+  /** Deletes the exchange. With `ifUnused`, it rejects with `IN_USE` instead if the exchange has bindings. */
   async delete(options?: { readonly ifUnused?: boolean }): Promise<void> {
     const conditions = this.#broker.options('delete', options, { ifUnused: flag });
     await this.#broker.link.call('deleteExchange', { name: this.name, ...conditions });

@@ -5,13 +5,13 @@ import { WarrenError } from '../values/errors.ts';
 import { table, toFields, type Value } from '../values/fields.ts';
 import type { Broker } from './broker.ts';
 
-/** The options of a queue. */
+/** The options of `Warren.queue`. */
 export interface QueueOptions extends QueueArgumentOptions {
-  /** `false`: the queue is not replicated, and lives in the memory of one node. */
+  /** If true, the queue is replicated and stored on disk. If false, it exists only in the memory of one node. Default: true. */
   readonly durable?: boolean;
-  /** Whether the queue is deleted with its last consumer. */
+  /** If true, the queue is deleted when its last consumer has left. Default: false. */
   readonly autoDelete?: boolean;
-  /** Other arguments of AMQP 0-9-1. */
+  /** Queue arguments by their AMQP names, such as `x-message-ttl`. They take precedence over the other options. */
   readonly arguments?: Readonly<Record<string, Value>>;
 }
 

@@ -13,9 +13,9 @@ import { type Body, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import type { Broker } from './broker.ts';
 import { publishAll } from './publish-all.ts';
 
-/** The options of a call that waits. */
+/** The options of `result` and `watch`, which wait for a job. */
 export interface WaitOptions {
-  /** Ends the wait, for example `AbortSignal.timeout(5_000)`. */
+  /** A signal that ends the wait, such as `AbortSignal.timeout(5_000)`. The job itself is not affected. */
   readonly signal?: AbortSignal;
 }
 
@@ -23,8 +23,9 @@ export const WAIT = { signal: abortSignal };
 
 const idOf = (messageId: unknown): string => nonEmptyText('messageId', messageId);
 
-/** A queue or a stream of the cluster. */
+/** A queue or a stream queue, as `Warren.queue` returns it. */
 export class Queue {
+  /** The name of the queue. */
   readonly name: string;
   readonly #broker: Broker;
 
@@ -33,28 +34,31 @@ export class Queue {
     this.name = name;
   }
 
-  /** Resolves when the message is on disk on a majority of the queue's replicas, also after broken connections. */
+  /**
+   * Publishes a message to this queue. Resolves when it is stored: in a durable queue, on disk on a majority of the replicas. If the
+   * connection breaks, the client sends the message again without creating a duplicate.
+   */
   publish(body: Body, options?: PublishOptions): Promise<void> {
     return this.#broker.publish('', this.name, body, options);
   }
 
-  /** Publishes all messages as fast as the cluster stores them. Resolves with their number when all are stored. */
+  /** Publishes each item as a message, as fast as the cluster accepts them. Resolves with their number when all are stored. */
   async publishAll(bodies: Iterable<Body> | AsyncIterable<Body>, options?: PublishOptions): Promise<number> {
     const common = this.#broker.options('publishAll', options, PUBLISH);
     return publishAll(bodies, body => this.publish(body, common));
   }
 
-  /** `for await (const message of queue.consume())` */
+  /** Returns a consumer, over which you iterate to receive messages: `for await (const message of queue.consume())`. */
   consume(options?: ConsumeOptions): Consumer {
     return this.#broker.consume(this.name, this.#broker.options('consume', options, CONSUME));
   }
 
-  /** Binds the queue: it receives messages of the exchange with a matching routing key. */
+  /** Binds the queue to an exchange, so that it receives the messages that match the routing key or the arguments. */
   async bind(exchange: string, routingKey?: string, args?: Readonly<Record<string, Value>>): Promise<void> {
     await this.#broker.link.call('bindQueue', this.#binding(exchange, routingKey, args));
   }
 
-  /** Removes the binding with these values. */
+  /** Removes the binding that `bind` has created with the same exchange, routing key and arguments. */
   async unbind(exchange: string, routingKey?: string, args?: Readonly<Record<string, Value>>): Promise<void> {
     await this.#broker.link.call('unbindQueue', this.#binding(exchange, routingKey, args));
   }
@@ -68,25 +72,25 @@ export class Queue {
     };
   }
 
-  /** The numbers of ready messages and of consumers. */
+  /** Returns the number of messages that are ready for delivery, and the number of consumers. */
   async count(): Promise<{ readonly messages: number; readonly consumers: number }> {
     const { messageCount, consumerCount } = await this.#broker.link.call('describeQueue', { name: this.name });
     return { messages: Number(messageCount), consumers: consumerCount };
   }
 
-  /** The number of messages with these headers in the queue, including those that wait for a retry or are with a consumer. */
+  /** Counts the messages in the queue that have all these header values, including delayed and unacknowledged messages. */
   async countUnfinished(headers: Readonly<Record<string, string>>): Promise<number> {
     return countUnfinished(this.#broker.link, this.name, record('headers', headers ?? {}));
   }
 
-  /** The state of a message by its id. The queue needs the option `track`. */
+  /** Returns the current state of the message with this id. The queue needs the option `track`. */
   async status(messageId: string): Promise<MessageState> {
     return messageState(this.#broker.questions, this.name, idOf(messageId));
   }
 
   /**
-   * `for await (const state of queue.watch(id))`: the present state of a message, and each further one until it has ended. Continues on another
-   * node after a failure. States of a few milliseconds may be missing. The signal ends the loop.
+   * Yields the current state of a message, and then each change until the message has ended or the signal is aborted. States that last
+   * only a few milliseconds can be skipped. The queue needs the option `track`.
    */
   watch(messageId: string, options?: WaitOptions): AsyncGenerator<MessageState, void, undefined> {
     const { signal } = this.#broker.options('watch', options, WAIT);
@@ -94,8 +98,8 @@ export class Queue {
   }
 
   /**
-   * Waits until the message is done, and returns the result that its consumer has given with `ack`. Rejects with `NO_RESULT` if it has ended
-   * in another way, and with `ABORTED` when the signal ends the wait.
+   * Waits until the message is acknowledged, and returns the result that its consumer has passed to `ack`. Rejects with `NO_RESULT` if
+   * the message is unknown or ends in another way, and with `ABORTED` if the signal is aborted. The queue needs the option `track`.
    */
   async result(messageId: string, options?: WaitOptions): Promise<unknown> {
     const { signal } = this.#broker.options('result', options, WAIT);
@@ -103,19 +107,22 @@ export class Queue {
   }
 
   /**
-   * Cancels a message by its id, and returns its state. A waiting message is deleted; one that a consumer has is not delivered again. The
-   * dead letter of a failed one is deleted, too, and counted in `deletedDeadLetters`.
+   * Cancels the message with this id, and returns its new state. A waiting message is deleted, and one that is being processed is not
+   * retried. If it has already failed, it is deleted from the dead-letter queue. The queue needs the option `track`.
    */
   async cancel(messageId: string): Promise<MessageState> {
     return cancelMessage(this.#broker.questions, this.name, idOf(messageId));
   }
 
-  /** Deletes all ready messages. */
+  /** Deletes all waiting messages, including delayed ones. Unacknowledged messages are not affected. */
   async purge(): Promise<void> {
     await this.#broker.link.call('purgeQueue', { name: this.name });
   }
 
-  /** Deletes the queue with its messages. */
+  /**
+   * Deletes the queue with its messages. It rejects instead if `ifUnused` is set and the queue has consumers, or if `ifEmpty` is set and
+   * it has messages.
+   */
   async delete(options?: { readonly ifUnused?: boolean; readonly ifEmpty?: boolean }): Promise<void> {
     const conditions = this.#broker.options('delete', options, { ifUnused: flag, ifEmpty: flag });
     await this.#broker.link.call('deleteQueue', { name: this.name, ...conditions });

@@ -6,50 +6,59 @@ import { type ErrorInfo, ErrorInfoSchema } from '../../gen/google/rpc/error_deta
 import { StatusSchema } from '../../gen/google/rpc/status_pb.ts';
 import type { RefusalCode } from '../../http-api/common.ts';
 
-/** The code of an error. Later brokers may send other codes. */
+/** The `code` of a `WarrenError`. Later releases may add codes. */
 export type ErrorCode =
   /** No node was reached, or none answered in time. */
   | 'UNAVAILABLE'
-  /** The user or the password is wrong. */
+  /** The login has failed: the user name, the password or the token is wrong. */
   | 'UNAUTHENTICATED'
-  /** The user lacks a permission. */
+  /** The user lacks a permission that the call needs. */
   | 'ACCESS_REFUSED'
+  /** The virtual host does not exist. */
   | 'NO_VHOST'
+  /** The queue does not exist. */
   | 'NO_QUEUE'
+  /** The exchange does not exist. */
   | 'NO_EXCHANGE'
-  /** The queue or exchange exists with other settings, which the text names. */
+  /** The queue or exchange already exists with other settings. The error's message names the difference. */
   | 'INEQUIVALENT'
+  /** A deletion with `ifUnused` was refused, because the queue has consumers, or the exchange has bindings. */
   | 'IN_USE'
+  /** A deletion with `ifEmpty` was refused, because the queue has messages. */
   | 'NOT_EMPTY'
+  /** The queue is exclusive to another connection. */
   | 'LOCKED'
+  /** The queue has an exclusive consumer, or an exclusive consumer was requested for a queue that has other consumers. */
   | 'EXCLUSIVE_CONSUMER'
+  /** An argument or an option has an invalid value. */
   | 'INVALID'
+  /** The message or the request exceeds a size limit. */
   | 'TOO_LARGE'
-  /** No queue receives the message. */
+  /** The published message was not routed to any queue. */
   | 'UNROUTABLE'
   /** A queue has refused the message, for example because it is full. */
   | 'REJECTED'
-  /** A message was not settled in time. All messages of a consumer return to the queue; a worker keeps its other jobs. */
+  /** A message was not acknowledged in time. A consumer loses all its messages to the queue; a worker loses only the overdue job. */
   | 'ACKNOWLEDGEMENT_TIMEOUT'
-  /** The wait for a confirm has ended. The message may be in its queue. */
+  /** The client has stopped waiting for the confirm of a publish. The message may or may not be in its queue. */
   | 'UNCONFIRMED'
-  /** The message has ended without a result: it has failed, was cancelled, or is unknown. */
+  /** `result` has nothing to return, because the job has finally failed, was cancelled, or is unknown. */
   | 'NO_RESULT'
-  /** The publish was cancelled before it was sent, or the wait for a result has ended. */
+  /** A signal has aborted a publish before it was sent, or has aborted the wait for a result. */
   | 'ABORTED'
-  /** The client has its maximum number of waiting publishes, or the node that of waiting requests. */
+  /** Too many publishes are waiting in this client, or too many requests are waiting on the node. */
   | 'TOO_MANY'
-  /** The reason of `Message.signal`: the message was cancelled, or is delivered again. */
+  /** The abort reason of `Message.signal` or `Job.signal` if the message was cancelled, or was requeued for another attempt. */
   | 'CANCELLED'
   /** The client or the consumer is closed. */
   | 'CLOSED'
-  /** The nodes are too old for the call. */
+  /** The cluster runs a release that does not support this call yet. */
   | 'NOT_IMPLEMENTED'
-  /** The reason of `Job.signal`: the attempt has taken longer than `timeoutMs`. */
+  /** The abort reason of `Job.signal` if the attempt has taken longer than the worker's `timeoutMs`. */
   | 'TIMEOUT'
-  /** Only for `onError`: a handler has thrown the error in `cause`. */
+  /** A job's handler has thrown the error in `cause`. This code is only passed to `onError`. */
   | 'JOB_FAILED'
-  /** Only for `onError`: a call has succeeded, but a part of it has no effect. */
+  /** A call has succeeded, but needs attention, for example because an option was ignored. This code is only passed to `onError`. */
   | 'WARNING'
   | (string & {});
 
@@ -66,10 +75,10 @@ export function markClass(errors: abstract new (...args: never[]) => Error, name
   });
 }
 
-/** The class of all errors that this client throws. */
+/** The error that this client throws when a call fails. Check its `code` to find the cause. */
 export class WarrenError extends Error {
   override readonly name = 'WarrenError';
-  /** The reason, for programs. */
+  /** The cause of the error, as a stable string that programs can compare. */
   readonly code: ErrorCode;
 
   constructor(code: ErrorCode, message: string, options?: { readonly cause?: unknown }) {

@@ -4,7 +4,7 @@ import { bytesIn, hidesContent, isError } from './bodies.ts';
 import { classOf, date, described, orNone, record } from './checks.ts';
 import { invalid, messageOf } from './errors.ts';
 
-/** A header or an argument. Whole numbers are sent as integers, and a `Date` in seconds. */
+/** The value of a header or an argument. Whole numbers are sent as integers, and a `Date` as a timestamp in whole seconds. */
 export type Value =
   | string
   | number

@@ -6,36 +6,52 @@ import { bytesIn, jsonOf } from './bodies.ts';
 import { abortSignal, type Checks, date, flag, milliseconds, shortText, text, type Warn, whole } from './checks.ts';
 import { secondsOf, table, toFields, type Value } from './fields.ts';
 
-/** Strings and bytes of any kind are sent unchanged, other values as JSON. Do not change the bytes before the publish has ended. */
+/**
+ * The body of a message to publish. Strings and binary data are sent unchanged, and other values as JSON. Do not modify binary data until
+ * the publish has resolved or rejected.
+ */
 export type Body = string | Uint8Array | object | number | boolean | null;
 
-/** The properties that a consumer receives with a message. */
+/** The properties that a publisher can set on a message, and that its consumer receives. */
 export interface MessageProperties {
+  /** The application's headers, by name. */
   readonly headers?: Readonly<Record<string, Value>>;
+  /** The application's id for the message. A queue with the option `track` records the message's state under this id. */
   readonly messageId?: string;
-  /** In a queue with `groupHeader: 'x-group'`, messages of one group are delivered one after the other. */
+  /** The message group, such as a customer's id. A queue with `groupHeader: 'x-group'` delivers the messages of a group in order. */
   readonly group?: string;
+  /** An id that links a reply to its request. */
   readonly correlationId?: string;
+  /** The name of the queue that a reply should be sent to. */
   readonly replyTo?: string;
+  /** The application's name for the kind of message, such as `order.paid`. */
   readonly type?: string;
+  /** The name of the publishing application. */
   readonly appId?: string;
-  /** Default: `application/json` for a body that is neither text nor bytes. */
+  /** The MIME type of the body. Default: `application/json` if the body is sent as JSON, and otherwise none. */
   readonly contentType?: string;
+  /** The encoding of the body, such as `gzip`. The client does not encode the body for you. */
   readonly contentEncoding?: string;
-  /** Queues with priorities deliver higher ones first. */
+  /** The priority, from 0 to 255. A queue with priorities delivers messages with a higher one first. */
   readonly priority?: number;
+  /** A time of your choice, usually when the message was created. It is sent in whole seconds. */
   readonly timestamp?: Date;
 }
 
-/** The options of a publish. */
+/** The properties of a message, and the options for publishing it. */
 export interface PublishOptions extends MessageProperties {
-  /** The time after which the message enters its queue, by the broker's clock; at most a year. */
+  /** The delay in milliseconds before consumers can get the message, at most a year. Default: no delay. */
   readonly delayMs?: number;
-  /** The time after which the message leaves its queue. */
+  /**
+   * The time to live (TTL) in milliseconds: the message expires if it waits in a queue for longer. Default: only the queue's TTL applies.
+   */
   readonly expiresAfterMs?: number;
-  /** `false`: a message that no queue receives is dropped without an error. */
+  /**
+   * If true, the publish rejects with `UNROUTABLE` when no queue receives the message. If false, such a message is dropped. Default:
+   * true.
+   */
   readonly mandatory?: boolean;
-  /** Ends the wait for the confirm, for example `AbortSignal.timeout(5_000)`. */
+  /** A signal that ends the wait for the broker's confirm, such as `AbortSignal.timeout(5_000)`. The message may still be stored. */
   readonly signal?: AbortSignal;
 }
 

@@ -3,7 +3,7 @@ import { type Check, refuse } from './checks.ts';
 import { messageOf } from './errors.ts';
 import type { Value } from './fields.ts';
 
-/** The application's own OpenTelemetry API: `import * as otel from '@opentelemetry/api'`. */
+/** The type of the option `otel`: the module that you get with `import * as otel from '@opentelemetry/api'`. */
 export interface OpenTelemetry {
   readonly trace: object;
   readonly context: object;
