@@ -20,16 +20,25 @@ export function queueOptionsSource(): string {
   const options = QUEUE_ARGUMENTS.filter(isEffective).map(argument => ({ argument, option: optionOf(argument) }));
   return `// Generated from src/broker/arguments/queue-arguments.ts by \`npm run generate\`.
 
-/** The arguments of a queue. */
+/** The options of a queue that stand for its AMQP arguments. */
 export interface QueueArgumentOptions {
-${options.map(({ argument, option }) => `  /** ${argument.meaning} */\n  readonly ${option}?: ${typeOf(argument)};`).join('\n')}
+${options.map(({ argument, option }) => `  /** ${commentOf(argument)} */\n  readonly ${option}?: ${typeOf(argument)};`).join('\n')}
 }
 
-/** Option and what AMQP calls it. */
+/** The name of the AMQP argument for each option. */
 export const ARGUMENT_OF_OPTION: Readonly<Record<keyof QueueArgumentOptions, string>> = {
 ${options.map(({ argument, option }) => `  ${option}: '${argument.name}',`).join('\n')}
 };
 `;
+}
+
+/** The meaning of an argument, with the names of options for those of other arguments. */
+function commentOf({ name, meaning, unit }: QueueArgument): string {
+  const text = meaning.replace(/`(x-[a-z-]+)`/g, (quoted, named: string) => {
+    const other = QUEUE_ARGUMENTS.find(argument => argument.name === named);
+    return other === undefined ? quoted : `\`${optionOf(other)}\``;
+  });
+  return `${text}${unit === undefined ? '' : ` The unit is ${UNITS[unit].words}.`} AMQP argument: \`${name}\`.`;
 }
 
 /** `x-message-ttl` in milliseconds is `messageTtlMs`. */

@@ -1,92 +1,92 @@
 // Generated from src/broker/arguments/queue-arguments.ts by `npm run generate`.
 
-/** The arguments of a queue. */
+/** The options of a queue that stand for its AMQP arguments. */
 export interface QueueArgumentOptions {
-  /** `stream` keeps messages after they are consumed. `quorum` and `classic` are the same type; it is replicated if the queue is durable. */
+  /** The type of the queue. A `stream` keeps messages after they are consumed. `quorum` and `classic` queues are both replicated if they are durable. AMQP argument: `x-queue-type`. */
   readonly type?: 'classic' | 'quorum' | 'stream';
-  /** The queue is deleted when it has been unused for this time. */
+  /** The queue is deleted, with its messages, when it has been unused for this time. Publishing does not count as use. The unit is milliseconds. AMQP argument: `x-expires`. */
   readonly expiresMs?: number;
-  /** Maximum time for which a message stays in the queue. */
+  /** The time to live (TTL) of each message: it expires if it waits in the queue for longer. The unit is milliseconds. AMQP argument: `x-message-ttl`. */
   readonly messageTtlMs?: number;
-  /** The exchange to which dead letters are sent: messages that are rejected, expired, above the length limit, or delivered too often. An empty string is the default exchange. */
+  /** The exchange that receives dead letters: messages that are rejected, expire, or exceed the length limit or the delivery limit. An empty string is the default exchange. AMQP argument: `x-dead-letter-exchange`. */
   readonly deadLetterExchange?: string;
-  /** The routing key of dead letters, instead of their own. */
+  /** The routing key with which dead letters are sent. By default, they keep their own. AMQP argument: `x-dead-letter-routing-key`. */
   readonly deadLetterRoutingKey?: string;
-  /** With `at-most-once`, a dead letter that has no route or no room is dropped; otherwise it stays in the queue until it can be sent. */
+  /** With `at-most-once`, a dead letter is dropped if its target queue is missing or full. Otherwise it waits until it can be delivered. AMQP argument: `x-dead-letter-strategy`. */
   readonly deadLetterStrategy?: 'at-most-once' | 'at-least-once';
-  /** The maximum number of messages that no consumer has, including those that wait for a retry. */
+  /** The maximum number of waiting messages, including delayed ones. Unacknowledged messages do not count. AMQP argument: `x-max-length`. */
   readonly maxMessages?: number;
-  /** The maximum size of the messages that no consumer has, including those that wait for a retry. Streams delete their oldest messages above it, but never the newest one. */
+  /** The maximum total size of the waiting messages, including delayed ones. A stream deletes its oldest messages above this size, but never the newest one. The unit is bytes. AMQP argument: `x-max-length-bytes`. */
   readonly maxBytes?: number;
-  /** Messages with a higher priority, up to this one, are delivered first. 0 means no priorities. Default: 31 in quorum queues, otherwise 0. */
+  /** The highest message priority that the queue distinguishes; higher priorities are delivered first. 0 means no priorities. Default: 31 in quorum queues, otherwise 0. AMQP argument: `x-max-priority`. */
   readonly maxPriority?: number;
-  /** The behaviour of a full queue: drop its oldest message (default) or refuse new ones. */
+  /** The behaviour at the length limit: `drop-head` (default) removes the oldest message, `reject-publish` refuses new ones, and `reject-publish-dlx` also dead-letters them. AMQP argument: `x-overflow`. */
   readonly whenFull?: 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
-  /** Only one consumer receives messages; the next one takes over when it ends. */
+  /** Only one consumer at a time receives messages. When it leaves, the next one takes over. AMQP argument: `x-single-active-consumer`. */
   readonly singleActiveConsumer?: boolean;
-  /** The maximum number of retries; the message is then dead-lettered. A negative number means no limit. */
+  /** The maximum number of retries of a message. If it fails once more, it is dead-lettered. A negative number means no limit. AMQP argument: `x-delivery-limit`. */
   readonly deliveryLimit?: number;
-  /** The requeued messages that are delayed: `all`, those that were `returned`, those that have `failed`, or none (`disabled`). With a type, failures are counted as in RabbitMQ. */
+  /** Selects the requeued messages that wait for the retry delay, as in RabbitMQ: `all`, those that have `failed`, those that were `returned` without a failure, or none (`disabled`). If it is set, `basic.nack` does not count as a failure. AMQP argument: `x-delayed-retry-type`. */
   readonly retryType?: 'disabled' | 'all' | 'returned' | 'failed';
-  /** The delay before the first retry. Without it, messages are retried at once. */
+  /** The delay before the first retry of a failed message. Without it, messages are retried at once. The unit is milliseconds. AMQP argument: `x-delayed-retry-min`. */
   readonly retryAfterMs?: number;
-  /** The maximum delay before a retry. Default: one year, or the first delay if there is a type and no multiplier. */
+  /** The maximum delay before a retry. Default: one year; but with `retryType` and no multiplier, the first delay. The unit is milliseconds. AMQP argument: `x-delayed-retry-max`. */
   readonly retryAfterMsMax?: number;
-  /** The factor between one delay and the next, a whole number. Without it, the first delay is added each time: 5, 10, 15 seconds. */
+  /** The whole number by which the retry delay is multiplied after each failure. Without it, the delay grows linearly, such as 5, 10 and 15 seconds. AMQP argument: `x-delayed-retry-multiplier`. */
   readonly retryMultiplier?: number;
-  /** The random part of each delay in percent, so that messages that failed together are not retried together. */
+  /** The maximum percentage by which each retry delay is randomly shortened, so that messages that failed together are not retried together. AMQP argument: `x-delayed-retry-jitter`. */
   readonly retryJitter?: number;
-  /** Older messages are deleted from the stream: `7D`, `12h`. */
+  /** The retention time of a stream, such as `7D` or `12h`. Older messages are deleted. AMQP argument: `x-max-age`. */
   readonly maxAge?: string;
-  /** If a message is not acknowledged within this time, it is requeued and its channel is closed. 0 means no timeout. */
+  /** The acknowledgement timeout: if a consumer holds a message for longer, the message is requeued, and the consumer is closed with its channel. 0 means no timeout. The unit is milliseconds. AMQP argument: `x-consumer-timeout`. */
   readonly consumerTimeoutMs?: number;
-  /** The queue confirms a message whose id it knows already, but does not store it. */
+  /** Enables deduplication: a message with an id that the queue already knows is confirmed, but not stored. AMQP argument: `x-message-deduplication`. */
   readonly messageDeduplication?: boolean;
-  /** The header that holds the id; `message-id` stands for the property. Default: the header `x-deduplication-header`. */
+  /** The header that holds the id for deduplication; `message-id` selects the message id instead. Default: the header named x-deduplication-header. AMQP argument: `x-deduplication-header`. */
   readonly deduplicationHeader?: string;
-  /** With `last`, a new message replaces the waiting one with the same id. With `first`, it is not stored. Default: `first`. */
+  /** Selects which of two messages with the same deduplication id is kept. With `first` (default), the new one is dropped. With `last`, it replaces the waiting one. AMQP argument: `x-deduplication-keep`. */
   readonly deduplicationKeep?: 'first' | 'last';
-  /** The maximum time for which newer messages can delay a waiting one, up to 7 days, with `x-deduplication-keep`. Default: no limit. */
+  /** If `deduplicationKeep` is `last`, the maximum time for which replacements can keep postponing a delayed message, up to 7 days. Default: no limit. The unit is milliseconds. AMQP argument: `x-deduplication-delay-max`. */
   readonly deduplicationDelayMaxMs?: number;
-  /** The time for which an id is remembered, up to 7 days. Default: while its message is in the queue. */
+  /** The deduplication window: the time for which the queue remembers an id, up to 7 days. Default: as long as its message is in the queue. The unit is milliseconds. AMQP argument: `x-cache-ttl`. */
   readonly cacheTtlMs?: number;
-  /** The maximum number of ids that are remembered with `x-cache-ttl`, up to 10,000,000. Default: 100,000. The oldest id is deleted first. */
+  /** The maximum number of ids that the queue remembers for deduplication with `cacheTtlMs`, up to 10,000,000. The oldest is forgotten first. Default: 100,000. AMQP argument: `x-cache-size`. */
   readonly cacheSize?: number;
-  /** The header with the time before which a message is not delivered: milliseconds or seconds since 1970, or a string such as `2030-01-31T08:00:00Z`. */
+  /** The name of a header that delays its message until a given time: milliseconds or seconds since 1970, or a string such as `2030-01-31T08:00:00Z`. AMQP argument: `x-delivery-time-header`. */
   readonly deliveryTimeHeader?: string;
-  /** Messages with the same value in this header are a group. They are delivered in their order. */
+  /** The name of the header that assigns messages to groups, such as `x-group`. Messages with the same value are delivered in order, by default one at a time. AMQP argument: `x-group-header`. */
   readonly groupHeader?: string;
-  /** The maximum number of messages of one group that consumers have at a time, up to 10,000. Default: 1. */
+  /** The maximum number of unacknowledged messages of each message group, up to 10,000. Default: 1. AMQP argument: `x-group-concurrency`. */
   readonly groupConcurrency?: number;
-  /** With `fair`, groups are served in round robin; with `oldest`, the group with the oldest message is next. Default: `oldest`. */
+  /** The order in which message groups are served: `oldest` (default) takes the group with the oldest message, and `fair` takes the groups in round robin. AMQP argument: `x-group-turns`. */
   readonly groupTurns?: 'oldest' | 'fair';
-  /** The number of partitions, 1 to 64. Each is in another shard, so the throughput can exceed that of one node. Only messages of one group keep their order. */
+  /** The number of partitions, 1 to 64, which spread the queue over several leaders for more throughput. Only the messages of one group then keep their order. AMQP argument: `x-parts`. */
   readonly parts?: number;
-  /** The maximum number of messages delivered per second, 0.01 to 1,000,000. */
+  /** The maximum number of messages that the queue delivers per second, 0.01 to 1,000,000. AMQP argument: `x-rate-limit`. */
   readonly rateLimit?: number;
-  /** The maximum number of messages delivered at once after a pause, with `x-rate-limit`. Default: 1. */
+  /** With `rateLimit`, the number of messages that the queue may deliver at once after an idle period. Default: 1. AMQP argument: `x-rate-burst`. */
   readonly rateBurst?: number;
-  /** The maximum number of messages delivered per second for each group, 0.01 to 1,000,000. */
+  /** The maximum number of messages that the queue delivers per second for each message group, 0.01 to 1,000,000. AMQP argument: `x-group-rate-limit`. */
   readonly groupRateLimit?: number;
-  /** The name of a limit that the queue shares with others, set by `warren shared-limits set`. */
+  /** The name of a rate or concurrency limit that several queues share. Create it with `warren shared-limits set`. AMQP argument: `x-shared-limit`. */
   readonly sharedLimit?: string;
-  /** After failures of this many messages in a row, 2 to 1,000, the circuit opens, and the queue delivers one message at a time as a probe. If only one consumer fails, only its circuit opens. */
+  /** Enables a circuit breaker: after this number of failed messages in a row, 2 to 1,000, the queue delivers only one test message at a time until one succeeds. If only one consumer fails, only that consumer is throttled. AMQP argument: `x-circuit-breaker`. */
   readonly circuitBreaker?: number;
-  /** The percentage of the messages, 1 to 99, that a new release of the workers (the canary) gets at first. It grows while the release fails no more messages than the others. */
+  /** Enables canary deployments: the percentage of the messages, 1 to 99, that workers with a new version get at first. The share grows while they fail no more often than the other workers. AMQP argument: `x-release-start`. */
   readonly releaseStart?: number;
-  /** Messages that entered the queue can be read and replayed for this time: `7D`, `12h`. */
+  /** The time for which the queue keeps a history, such as `7D` or `12h`: a copy of each message, which can be read and replayed after the message was consumed. AMQP argument: `x-history-max-age`. */
   readonly historyMaxAge?: string;
-  /** The maximum size of the history. The oldest messages are deleted first. */
+  /** The maximum size of the queue's history of past messages. The oldest are deleted first. The unit is bytes. AMQP argument: `x-history-max-length-bytes`. */
   readonly historyMaxBytes?: number;
-  /** The maximum number of messages in the history, with one of the other two limits. Default: 20,000,000. */
+  /** The maximum number of past messages in the queue's history. It needs `historyMaxAge` or `historyMaxBytes`. Default: 20,000,000. AMQP argument: `x-history-max-length`. */
   readonly historyMaxMessages?: number;
-  /** The time for which the queue remembers how each message with an id ended: `7D`, `12h`, up to a year. */
+  /** Enables job states: the time for which the queue remembers the outcome and the result of each message with an id, such as `7D` or `12h`, up to a year. AMQP argument: `x-track`. */
   readonly track?: string;
-  /** The maximum number of ended messages that the queue remembers with `x-track`, up to 10,000,000. Default: 1,000,000. The oldest end is deleted first. */
+  /** The maximum number of ended messages whose outcome the queue remembers with `track`, up to 10,000,000. The oldest is forgotten first. Default: 1,000,000. AMQP argument: `x-track-max`. */
   readonly trackMax?: number;
 }
 
-/** Option and what AMQP calls it. */
+/** The name of the AMQP argument for each option. */
 export const ARGUMENT_OF_OPTION: Readonly<Record<keyof QueueArgumentOptions, string>> = {
   type: 'x-queue-type',
   expiresMs: 'x-expires',

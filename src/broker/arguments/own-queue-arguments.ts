@@ -91,7 +91,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-message-deduplication',
     label: 'message deduplication',
-    meaning: 'The queue confirms a message whose id it knows already, but does not store it.',
+    meaning: 'Enables deduplication: a message with an id that the queue already knows is confirmed, but not stored.',
     more: 'use/deduplication.md',
     value: BOOLEAN,
     queues: 'message',
@@ -103,7 +103,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-deduplication-header',
     label: 'deduplication header',
     meaning:
-      'The header that holds the id; `message-id` stands for the property. Default: the header `x-deduplication-header`.',
+      'The header that holds the id for deduplication; `message-id` selects the message id instead. Default: the header named x-deduplication-header.',
     more: 'use/deduplication.md',
     value: text(headerFault),
     queues: 'message',
@@ -115,7 +115,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-deduplication-keep',
     label: 'kept message',
     meaning:
-      'With `last`, a new message replaces the waiting one with the same id. With `first`, it is not stored. Default: `first`.',
+      'Selects which of two messages with the same deduplication id is kept. With `first` (default), the new one is dropped. With `last`, it replaces the waiting one.',
     more: 'use/deduplication.md#keep-only-the-last-change',
     value: KEPT,
     queues: 'message',
@@ -127,7 +127,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-deduplication-delay-max',
     label: 'maximum delay by newer messages',
     meaning:
-      'The maximum time for which newer messages can delay a waiting one, up to 7 days, with `x-deduplication-keep`. Default: no limit.',
+      'If `x-deduplication-keep` is `last`, the maximum time for which replacements can keep postponing a delayed message, up to 7 days. Default: no limit.',
     more: 'use/deduplication.md#keep-only-the-last-change',
     unit: 'ms',
     value: integer(1, ID_WINDOW_MS_MAX),
@@ -139,7 +139,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-cache-ttl',
     label: 'deduplication window',
-    meaning: 'The time for which an id is remembered, up to 7 days. Default: while its message is in the queue.',
+    meaning:
+      'The deduplication window: the time for which the queue remembers an id, up to 7 days. Default: as long as its message is in the queue.',
     more: 'use/deduplication.md',
     unit: 'ms',
     value: integer(1, ID_WINDOW_MS_MAX),
@@ -152,7 +153,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-cache-size',
     label: 'number of known ids',
     meaning:
-      'The maximum number of ids that are remembered with `x-cache-ttl`, up to 10,000,000. Default: 100,000. The oldest id is deleted first.',
+      'The maximum number of ids that the queue remembers for deduplication with `x-cache-ttl`, up to 10,000,000. The oldest is forgotten first. Default: 100,000.',
     more: 'use/deduplication.md',
     value: integer(1, ID_WINDOW_IDS_MAX),
     queues: 'message',
@@ -164,7 +165,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-delivery-time-header',
     label: 'delivery time header',
     meaning:
-      'The header with the time before which a message is not delivered: milliseconds or seconds since 1970, or a string such as `2030-01-31T08:00:00Z`.',
+      'The name of a header that delays its message until a given time: milliseconds or seconds since 1970, or a string such as `2030-01-31T08:00:00Z`.',
     more: 'reference/delays.md#times-in-other-headers',
     value: text(headerFault),
     queues: 'message',
@@ -175,7 +176,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-group-header',
     label: 'group header',
-    meaning: 'Messages with the same value in this header are a group. They are delivered in their order.',
+    meaning:
+      'The name of the header that assigns messages to groups, such as `x-group`. Messages with the same value are delivered in order, by default one at a time.',
     more: 'use/groups.md',
     value: text(groupFault),
     queues: 'group',
@@ -185,7 +187,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-group-concurrency',
     label: 'group concurrency',
-    meaning: 'The maximum number of messages of one group that consumers have at a time, up to 10,000. Default: 1.',
+    meaning: 'The maximum number of unacknowledged messages of each message group, up to 10,000. Default: 1.',
     more: 'use/groups.md#round-robin-between-groups',
     value: requiresGroups(integerWithin(1, GROUP_CONCURRENCY_MAX)),
     queues: 'group',
@@ -197,7 +199,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-group-turns',
     label: 'group scheduling',
     meaning:
-      'With `fair`, groups are served in round robin; with `oldest`, the group with the oldest message is next. Default: `oldest`.',
+      'The order in which message groups are served: `oldest` (default) takes the group with the oldest message, and `fair` takes the groups in round robin.',
     more: 'use/groups.md#round-robin-between-groups',
     value: requiresGroups(oneOf(TURNS, 'invalid_group_turns')),
     queues: 'group',
@@ -209,7 +211,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-parts',
     label: 'number of partitions',
     meaning:
-      'The number of partitions, 1 to 64. Each is in another shard, so the throughput can exceed that of one node. Only messages of one group keep their order.',
+      'The number of partitions, 1 to 64, which spread the queue over several leaders for more throughput. Only the messages of one group then keep their order.',
     more: 'use/queues.md#partitions',
     value: integerWithin(1, PARTITIONS_MAX),
     queues: 'message',
@@ -222,7 +224,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-rate-limit',
     label: 'rate limit',
-    meaning: 'The maximum number of messages delivered per second, 0.01 to 1,000,000.',
+    meaning: 'The maximum number of messages that the queue delivers per second, 0.01 to 1,000,000.',
     more: 'use/queues.md#rate-limits',
     value: RATE,
     queues: 'pace',
@@ -233,7 +235,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-rate-burst',
     label: 'rate burst',
-    meaning: 'The maximum number of messages delivered at once after a pause, with `x-rate-limit`. Default: 1.',
+    meaning:
+      'With `x-rate-limit`, the number of messages that the queue may deliver at once after an idle period. Default: 1.',
     more: 'use/queues.md#rate-limits',
     value: integer(1, BURST_MAX),
     queues: 'pace',
@@ -244,7 +247,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-group-rate-limit',
     label: 'group rate limit',
-    meaning: 'The maximum number of messages delivered per second for each group, 0.01 to 1,000,000.',
+    meaning:
+      'The maximum number of messages that the queue delivers per second for each message group, 0.01 to 1,000,000.',
     more: 'use/queues.md#rate-limits',
     value: requiresGroups(RATE),
     queues: 'group',
@@ -255,7 +259,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-shared-limit',
     label: 'shared limit',
-    meaning: 'The name of a limit that the queue shares with others, set by `warren shared-limits set`.',
+    meaning:
+      'The name of a rate or concurrency limit that several queues share. Create it with `warren shared-limits set`.',
     more: 'use/queues.md#shared-limits',
     value: text(name => (name !== '' && isName(name) ? undefined : 'invalid_shared_limit')),
     queues: 'shared',
@@ -267,7 +272,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-circuit-breaker',
     label: 'circuit breaker',
     meaning:
-      'After failures of this many messages in a row, 2 to 1,000, the circuit opens, and the queue delivers one message at a time as a probe. If only one consumer fails, only its circuit opens.',
+      'Enables a circuit breaker: after this number of failed messages in a row, 2 to 1,000, the queue delivers only one test message at a time until one succeeds. If only one consumer fails, only that consumer is throttled.',
     more: 'use/circuit-breaker.md',
     value: BREAKER,
     queues: 'pace',
@@ -279,7 +284,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-release-start',
     label: 'canary percentage',
     meaning:
-      'The percentage of the messages, 1 to 99, that a new release of the workers (the canary) gets at first. It grows while the release fails no more messages than the others.',
+      'Enables canary deployments: the percentage of the messages, 1 to 99, that workers with a new version get at first. The share grows while they fail no more often than the other workers.',
     more: 'use/deploying-workers.md#canary-deployments',
     value: integerWithin(1, 99),
     queues: 'pace',
@@ -290,7 +295,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-history-max-age',
     label: 'history max age',
-    meaning: 'Messages that entered the queue can be read and replayed for this time: `7D`, `12h`.',
+    meaning:
+      'The time for which the queue keeps a history, such as `7D` or `12h`: a copy of each message, which can be read and replayed after the message was consumed.',
     more: 'use/history.md',
     value: interval('invalid_max_age'),
     queues: 'queue',
@@ -301,7 +307,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-history-max-length-bytes',
     label: 'history length in bytes',
-    meaning: 'The maximum size of the history. The oldest messages are deleted first.',
+    meaning: "The maximum size of the queue's history of past messages. The oldest are deleted first.",
     more: 'use/history.md',
     unit: 'bytes',
     value: integer(1),
@@ -314,7 +320,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-history-max-length',
     label: 'history length',
-    meaning: 'The maximum number of messages in the history, with one of the other two limits. Default: 20,000,000.',
+    meaning:
+      "The maximum number of past messages in the queue's history. It needs `x-history-max-age` or `x-history-max-length-bytes`. Default: 20,000,000.",
     more: 'use/history.md',
     value: integer(1),
     queues: 'queue',
@@ -326,7 +333,8 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-track',
     label: 'tracking time',
-    meaning: 'The time for which the queue remembers how each message with an id ended: `7D`, `12h`, up to a year.',
+    meaning:
+      'Enables job states: the time for which the queue remembers the outcome and the result of each message with an id, such as `7D` or `12h`, up to a year.',
     more: 'use/job-state.md',
     value: interval('invalid_track'),
     queues: 'queue',
@@ -338,7 +346,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-track-max',
     label: 'number of tracked ends',
     meaning:
-      'The maximum number of ended messages that the queue remembers with `x-track`, up to 10,000,000. Default: 1,000,000. The oldest end is deleted first.',
+      'The maximum number of ended messages whose outcome the queue remembers with `x-track`, up to 10,000,000. The oldest is forgotten first. Default: 1,000,000.',
     more: 'use/job-state.md',
     value: integer(1, ID_WINDOW_IDS_MAX),
     queues: 'queue',

@@ -66,7 +66,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-queue-type',
     label: 'queue type',
     meaning:
-      '`stream` keeps messages after they are consumed. `quorum` and `classic` are the same type; it is replicated if the queue is durable.',
+      'The type of the queue. A `stream` keeps messages after they are consumed. `quorum` and `classic` queues are both replicated if they are durable.',
     more: 'use/streams.md',
     value: oneOf(['classic', 'quorum', 'stream'], type => `"unsupported queue type '${type}'"`),
     queues: 'message',
@@ -77,7 +77,8 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-expires',
     label: 'queue expiry',
-    meaning: 'The queue is deleted when it has been unused for this time.',
+    meaning:
+      'The queue is deleted, with its messages, when it has been unused for this time. Publishing does not count as use.',
     more: 'use/queues.md#queue-expiry',
     unit: 'ms',
     value: duration(1),
@@ -89,7 +90,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-message-ttl',
     label: 'message TTL',
-    meaning: 'Maximum time for which a message stays in the queue.',
+    meaning: 'The time to live (TTL) of each message: it expires if it waits in the queue for longer.',
     more: 'use/queues.md#message-expiry',
     unit: 'ms',
     value: duration(),
@@ -102,7 +103,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-dead-letter-exchange',
     label: 'dead letter exchange name',
     meaning:
-      'The exchange to which dead letters are sent: messages that are rejected, expired, above the length limit, or delivered too often. An empty string is the default exchange.',
+      'The exchange that receives dead letters: messages that are rejected, expire, or exceed the length limit or the delivery limit. An empty string is the default exchange.',
     more: 'use/dead-letters.md',
     value: text(),
     queues: 'message',
@@ -113,7 +114,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-dead-letter-routing-key',
     label: 'dead letter routing key',
-    meaning: 'The routing key of dead letters, instead of their own.',
+    meaning: 'The routing key with which dead letters are sent. By default, they keep their own.',
     value: text((_, all) => (all.has('x-dead-letter-exchange') ? undefined : 'routing_key_but_no_dlx_defined')),
     queues: 'message',
     streams: 'of-others',
@@ -124,7 +125,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-dead-letter-strategy',
     label: 'dead letter strategy',
     meaning:
-      'With `at-most-once`, a dead letter that has no route or no room is dropped; otherwise it stays in the queue until it can be sent.',
+      'With `at-most-once`, a dead letter is dropped if its target queue is missing or full. Otherwise it waits until it can be delivered.',
     more: 'use/dead-letters.md#at-least-once-dead-lettering',
     value: oneOf(['at-most-once', 'at-least-once'], 'invalid_dlx_strategy'),
     queues: 'message',
@@ -135,7 +136,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-max-length',
     label: 'maximum length',
-    meaning: 'The maximum number of messages that no consumer has, including those that wait for a retry.',
+    meaning: 'The maximum number of waiting messages, including delayed ones. Unacknowledged messages do not count.',
     more: 'use/queues.md#length-limits',
     value: integer(),
     queues: 'message',
@@ -148,7 +149,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-max-length-bytes',
     label: 'maximum length in bytes',
     meaning:
-      'The maximum size of the messages that no consumer has, including those that wait for a retry. Streams delete their oldest messages above it, but never the newest one.',
+      'The maximum total size of the waiting messages, including delayed ones. A stream deletes its oldest messages above this size, but never the newest one.',
     more: 'use/queues.md#length-limits',
     unit: 'bytes',
     value: integer(),
@@ -184,7 +185,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-max-priority',
     label: 'maximum priority',
     meaning:
-      'Messages with a higher priority, up to this one, are delivered first. 0 means no priorities. Default: 31 in quorum queues, otherwise 0.',
+      'The highest message priority that the queue distinguishes; higher priorities are delivered first. 0 means no priorities. Default: 31 in quorum queues, otherwise 0.',
     more: 'use/queues.md#priorities',
     value: PRIORITY,
     queues: 'order',
@@ -194,7 +195,8 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-overflow',
     label: 'overflow value',
-    meaning: 'The behaviour of a full queue: drop its oldest message (default) or refuse new ones.',
+    meaning:
+      'The behaviour at the length limit: `drop-head` (default) removes the oldest message, `reject-publish` refuses new ones, and `reject-publish-dlx` also dead-letters them.',
     more: 'use/queues.md#length-limits',
     value: oneOf(OVERFLOWS, 'invalid_overflow'),
     queues: 'message',
@@ -238,7 +240,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-single-active-consumer',
     label: 'single active consumer',
-    meaning: 'Only one consumer receives messages; the next one takes over when it ends.',
+    meaning: 'Only one consumer at a time receives messages. When it leaves, the next one takes over.',
     value: BOOLEAN,
     queues: 'queue',
     streams: 'of-others',
@@ -247,7 +249,8 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-delivery-limit',
     label: 'delivery limit',
-    meaning: 'The maximum number of retries; the message is then dead-lettered. A negative number means no limit.',
+    meaning:
+      'The maximum number of retries of a message. If it fails once more, it is dead-lettered. A negative number means no limit.',
     more: 'use/dead-letters.md#delivery-limit',
     value: ANY_INTEGER,
     queues: 'message',
@@ -260,7 +263,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-delayed-retry-type',
     label: 'delayed retry type',
     meaning:
-      'The requeued messages that are delayed: `all`, those that were `returned`, those that have `failed`, or none (`disabled`). With a type, failures are counted as in RabbitMQ.',
+      'Selects the requeued messages that wait for the retry delay, as in RabbitMQ: `all`, those that have `failed`, those that were `returned` without a failure, or none (`disabled`). If it is set, `basic.nack` does not count as a failure.',
     more: 'use/retries.md#what-counts-as-a-failure',
     value: oneOf(RETRY_TYPES, 'invalid_delayed_retry_type'),
     queues: 'message',
@@ -272,7 +275,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-delayed-retry-min',
     label: 'delayed retry minimum',
-    meaning: 'The delay before the first retry. Without it, messages are retried at once.',
+    meaning: 'The delay before the first retry of a failed message. Without it, messages are retried at once.',
     more: 'use/retries.md',
     unit: 'ms',
     value: duration(1),
@@ -286,7 +289,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-delayed-retry-max',
     label: 'delayed retry maximum',
     meaning:
-      'The maximum delay before a retry. Default: one year, or the first delay if there is a type and no multiplier.',
+      'The maximum delay before a retry. Default: one year; but with `x-delayed-retry-type` and no multiplier, the first delay.',
     more: 'use/retries.md',
     unit: 'ms',
     value: duration(1),
@@ -300,7 +303,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-delayed-retry-multiplier',
     label: 'delayed retry multiplier',
     meaning:
-      'The factor between one delay and the next, a whole number. Without it, the first delay is added each time: 5, 10, 15 seconds.',
+      'The whole number by which the retry delay is multiplied after each failure. Without it, the delay grows linearly, such as 5, 10 and 15 seconds.',
     more: 'use/retries.md',
     value: FACTOR,
     queues: 'message',
@@ -313,7 +316,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-delayed-retry-jitter',
     label: 'delayed retry jitter',
     meaning:
-      'The random part of each delay in percent, so that messages that failed together are not retried together.',
+      'The maximum percentage by which each retry delay is randomly shortened, so that messages that failed together are not retried together.',
     more: 'use/retries.md',
     value: integer(0, 100),
     queues: 'message',
@@ -335,7 +338,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   {
     name: 'x-max-age',
     label: 'max age',
-    meaning: 'Older messages are deleted from the stream: `7D`, `12h`.',
+    meaning: 'The retention time of a stream, such as `7D` or `12h`. Older messages are deleted.',
     more: 'use/streams.md#retention',
     value: interval('invalid_max_age'),
     queues: 'of-others',
@@ -402,7 +405,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-consumer-timeout',
     label: 'consumer timeout',
     meaning:
-      'If a message is not acknowledged within this time, it is requeued and its channel is closed. 0 means no timeout.',
+      'The acknowledgement timeout: if a consumer holds a message for longer, the message is requeued, and the consumer is closed with its channel. 0 means no timeout.',
     more: 'use/queues.md#acknowledgement-timeout',
     unit: 'ms',
     value: duration(),
