@@ -2,8 +2,11 @@ import type { QueueSums } from './queues.ts';
 
 /** The virtual hosts in which the caller has each kind of permission. */
 export type VhostAccess = {
+  /** The virtual hosts in which the caller has a permission to configure. */
   readonly declares_in: readonly string[];
+  /** The virtual hosts in which the caller has a permission to write. */
   readonly writes_in: readonly string[];
+  /** The virtual hosts in which the caller has a permission to read. */
   readonly reads_in: readonly string[];
 };
 
@@ -11,16 +14,16 @@ export type Access = {
   readonly configure: boolean;
   readonly write: boolean;
   readonly read: boolean;
-  /** Whether the caller may see messages without taking them. */
+  /** Whether the caller may browse the messages of the queue, which does not remove them. */
   readonly look: boolean;
 };
 
 export type Caller = { readonly name: string; readonly tags: readonly string[] };
 
 export type Session = Caller & {
-  /** The time at which the token of this login expires. Null for other logins. */
+  /** When the OAuth 2.0 token of this login expires, in milliseconds since 1970. Null for logins without a token. */
   readonly endsAtMs: number | null;
-  /** The address of a trace, with `{trace}` for its id. Null if the nodes are not configured for it. */
+  /** The URL template for links to a tracing system, with `{trace}` in place of the trace id. Null if none is configured. */
   readonly traceLink: string | null;
 };
 
@@ -31,7 +34,7 @@ export type Issuer = {
   readonly oauth_scopes: string;
   readonly authorization_endpoint: string;
   readonly token_endpoint: string;
-  /** Missing if the issuer cannot end sessions. */
+  /** The URL at which the identity provider logs a user out. Absent if it has none. */
   readonly end_session_endpoint?: string;
   readonly oauth_authorization_endpoint_params?: Readonly<Record<string, string>>;
 };
@@ -83,11 +86,11 @@ export type ExplainedLogin = {
 };
 
 export type AuditEvent = {
-  /** ISO 8601, in UTC. */
+  /** When the event happened, in ISO 8601 and UTC. */
   readonly time: string;
   readonly event: string;
   readonly node: string;
-  /** The number of equal events that this one represents, if there were several. */
+  /** The number of identical events that this entry stands for. Absent for a single event. */
   readonly count?: number;
   readonly user?: string;
   readonly address?: string;
@@ -108,9 +111,9 @@ type AuditDetail =
   | 'reason';
 
 export type AuditPage = {
-  /** Whether the node stores events. */
+  /** Whether the audit trail is enabled, so that events are stored. */
   readonly enabled: boolean;
   readonly events: readonly AuditEvent[];
-  /** Missing if there are no earlier events. */
+  /** The value to send as `before` for the next page. Absent if there are no earlier events. */
   readonly next?: number;
 };

@@ -8,7 +8,7 @@ type Login = { readonly user: string; readonly node: string };
 
 type Unacknowledged = {
   readonly messages_unacknowledged: number;
-  /** The delivery time of the oldest of these messages. */
+  /** When the oldest unacknowledged message was delivered, in ISO 8601. Absent if there is none, or if it was only just delivered. */
   readonly unacknowledged_since?: string;
 };
 
@@ -48,7 +48,7 @@ export type ChannelRow = NameInVhost &
     readonly number: number;
     readonly connection_details: NamedPeer;
     readonly state: string;
-    /** The first queues from which the client receives messages. */
+    /** The names of up to five queues from which the channel receives messages. */
     readonly queues?: readonly string[];
     readonly consumer_count: number;
     readonly prefetch_count: number;
@@ -63,7 +63,7 @@ export type ChannelRow = NameInVhost &
 
 export type ChannelDetails = NamedPeer & Login & { readonly number: number; readonly connection_name: string };
 
-/** A client that holds messages of a queue. */
+/** A client that has unacknowledged messages of a queue. */
 export type HolderRow = Unacknowledged & { readonly channel_details: ChannelDetails };
 
 export type ConsumerRow = HolderRow & {
@@ -75,18 +75,19 @@ export type ConsumerRow = HolderRow & {
   readonly activity_status: string;
   readonly prefetch_count: number;
   readonly arguments: Table;
+  /** The consumer's acknowledgement timeout in milliseconds. 0 means none. */
   readonly consumer_timeout?: number;
-  /** The messages of a stream that the client has not been sent yet. */
+  /** The number of messages in a stream queue that the consumer has not been sent yet. Absent for other queues. */
   readonly offset_lag?: number;
-  /** An administrator has asked that the client gets no messages before this time. */
+  /** The time until which an operator has suspended deliveries to this client, in ISO 8601. Absent if it is not suspended. */
   readonly rests_until?: string;
-  /** The messages that the client has acknowledged. */
+  /** The number of messages that the consumer has acknowledged. */
   readonly messages_succeeded: number;
-  /** The messages that the client has returned as failed, or rejected. */
+  /** The number of messages that the consumer has rejected, or has requeued as failed. */
   readonly messages_failed: number;
 };
 
-/** A session of AMQP 1.0. */
+/** A session of an AMQP 1.0 connection. */
 export type SessionRow = {
   readonly channel_number: number;
   readonly outgoing_unsettled_map_size: number;

@@ -19,13 +19,16 @@ export type Overview = {
   readonly churn_rates: Rated<
     `${'connection' | 'channel'}_${'created' | 'closed'}` | `queue_${'declared' | 'created' | 'deleted'}`
   >;
-  /** `vhosts`: the totals are those of the virtual hosts that the user can open. */
+  /** The scope of the totals: the whole `cluster`, or only the `vhosts` that the user has access to. */
   readonly totals_of: 'cluster' | 'vhosts';
   readonly message_stats: MessageStats | QueueStats;
-  /** `messages_backlog` is `messages_ready` without the content of streams. Only if the query names it. */
+  /**
+   * The numbers of messages in all queues. `messages_backlog` is `messages_ready` without stream queues; it is present only if the
+   * query's `columns` names it.
+   */
   readonly queue_totals: Lengths & Partial<Rated<'messages_backlog'>>;
   readonly object_totals: Readonly<Record<'channels' | 'connections' | 'consumers' | 'exchanges' | 'queues', number>>;
-  /** Only with the tag `monitoring`, like `listeners` and `contexts`. */
+  /** The name of the node that answers. Like `listeners` and `contexts`, it is present only for users with the tag `monitoring`. */
   readonly node?: string;
   readonly listeners?: readonly {
     readonly node: string;
@@ -46,13 +49,13 @@ export type Overview = {
 
 export type MemoryUse = Readonly<Record<'messages' | 'streams' | 'histories' | 'states' | 'results' | 'ids', number>>;
 
-/** The optional fields are missing if the node does not answer. */
+/** A node of the cluster. The optional fields are absent if the node does not answer. */
 export type NodeRow = Partial<Rated<'mem_used' | 'sockets_used' | 'proc_used'>> & {
   readonly name: string;
   readonly type: string;
-  /** False for a node that is stopping, too. */
+  /** Whether the node is running. It is false while the node is shutting down. */
   readonly running: boolean;
-  /** Absent unless the node is stopping. It has a text for each worker whose running jobs the node waits for. */
+  /** Present only while the node is shutting down. `waits_for` describes each worker whose running jobs the node waits for. */
   readonly stopping?: { readonly waits_for: readonly string[] };
   readonly mem_alarm: boolean;
   readonly disk_free_alarm: boolean;
@@ -61,22 +64,24 @@ export type NodeRow = Partial<Rated<'mem_used' | 'sockets_used' | 'proc_used'>> 
   readonly uptime?: number;
   readonly processors?: number;
   readonly run_queue?: number;
-  /** Publishers are stopped while `mem_used`, the heap and the buffers, is above this limit. */
+  /** The memory limit in bytes. While `mem_used` (heap and buffers) is above it, the node blocks publishers. */
   readonly mem_limit?: number;
-  /** The bytes for what the queues keep, by kind. */
+  /** The memory in bytes that the queues use, by kind of data. */
   readonly mem_by_kind?: MemoryUse;
   readonly mem_largest_queues?: readonly (MemoryUse & NameInVhost)[];
-  /** The memory of the process as the operating system counts it. */
+  /** The resident memory of the node's process in bytes, as the operating system reports it. */
   readonly mem_resident?: number | null;
   readonly mem_resident_details?: Sampled;
   readonly disk_free_details?: Sampled;
   readonly disk_free?: number;
   readonly disk_free_limit?: number;
-  /** Bytes per hour. Missing until the node knows them. */
+  /** The trend of `mem_used`, in bytes per hour. Absent until the node has measured it. */
   readonly mem_used_per_hour?: number;
+  /** The trend of `disk_free`, in bytes per hour. Absent until the node has measured it. */
   readonly disk_free_per_hour?: number;
-  /** The time until publishers are stopped, in ms. Missing if nothing points to it. */
+  /** The estimated time in milliseconds until a memory alarm blocks publishers. Absent if the trend leads to no alarm. */
   readonly mem_alarm_in?: number;
+  /** The estimated time in milliseconds until a disk alarm blocks publishers. Absent if the trend leads to no alarm. */
   readonly disk_free_alarm_in?: number;
   readonly fd_used?: number;
   readonly fd_total?: number;
@@ -97,7 +102,7 @@ export type NodeRow = Partial<Rated<'mem_used' | 'sockets_used' | 'proc_used'>> 
   readonly cluster_links?: readonly unknown[];
 };
 
-/** The bytes in each category of RabbitMQ. */
+/** The memory of a node in bytes, by the categories of RabbitMQ's API. */
 export type NodeMemory = {
   readonly memory:
     | 'not_available'
@@ -114,13 +119,20 @@ export type Health = { readonly status: string };
 
 export type FeatureFlag = Readonly<Record<'name' | 'desc' | 'doc_url' | 'state' | 'stability' | 'provided_by', string>>;
 
+/** A shard: a set of queues that are replicated together in one Raft log. */
 export type Shard = {
   readonly id: number;
+  /** The name of the node that leads the shard. Null while there is no leader that answers. */
   readonly leader: string | null;
+  /** The names of the nodes that have a replica of the shard. */
   readonly replicas: readonly string[];
+  /** The shard's current Raft term, which increases with each leader election. */
   readonly term: number;
+  /** The shard's Raft commit index: the number of the last log entry that a majority has stored. */
   readonly commit: number;
+  /** The number of log entries by which the slowest replica is behind the leader. Null without a leader. */
   readonly lag: number | null;
+  /** Why the shard has no leader, as a text for people. Null if it has one, or if the cause is unknown. */
   readonly problem: string | null;
 };
 
@@ -133,7 +145,7 @@ export type ClusterStatus = {
     readonly address: string;
     readonly id: number;
     readonly up: boolean;
-    /** When a node that does not answer was last reached, if a running node knows that. */
+    /** When a node that is down was last reached, in milliseconds since 1970. Absent if no running node knows that. */
     readonly downSinceMs?: number;
     readonly diskAlarm: boolean;
     readonly memoryAlarm: boolean;
@@ -143,32 +155,43 @@ export type ClusterStatus = {
   readonly shards: readonly Shard[];
   readonly upgrade: { readonly version: number; readonly newestVersion: number; readonly waitsFor: readonly string[] };
   readonly queueCount: number;
+  /** The number of messages that are ready for delivery, in all queues. Null while a shard has no leader. */
   readonly ready: number | null;
+  /** The number of unacknowledged messages in all queues. Null while a shard has no leader. */
   readonly unacked: number | null;
+  /** Why the answering node cannot serve clients yet. Null while it serves clients. */
   readonly waiting: string | null;
+  /** The pairs of running nodes that cannot connect to each other. `over` names a node that relays their traffic. */
   readonly brokenLinks: readonly { readonly node: string; readonly other: string; readonly over: string | null }[];
+  /** The queues whose dead letters cannot reach their target. */
   readonly stuckQueues: readonly (TroubledQueue & { readonly exchange: string; readonly deadLetters: number })[];
+  /** The queues that have dropped messages within the last hour. */
   readonly droppingQueues: readonly (TroubledQueue & { readonly dropped: number; readonly failed: boolean })[];
 };
 
+/** A node of the cluster, and its part in the replication of queues. */
 export type Member = {
   readonly name: string;
   readonly address: string;
-  /** Empty if the node has no zone. */
+  /** The node's availability zone. Empty if it has none. */
   readonly zone: string;
   readonly id: number;
+  /** The number of shards of which the node has a replica, or is assigned one. */
   readonly shards: number;
+  /** The number of shards of which the node is the leader. */
   readonly leads: number;
+  /** The number of shards whose replica on this node is still catching up. */
   readonly filling: number;
-  /** False for a node that is stopping, too. */
+  /** Whether the node is running and answers. It is false while the node is shutting down. */
   readonly up: boolean;
+  /** Whether the node is being drained: its shards are moving to other nodes. */
   readonly leaving: boolean;
   readonly stopping: boolean;
-  /** The workers whose running jobs a stopping node waits for. */
+  /** Descriptions of the workers whose running jobs the node waits for before it shuts down. */
   readonly waitsFor: readonly string[];
-  /** `disk`, `cpu` or `network` while the node leads nothing because it is or was slow; otherwise empty. */
+  /** The resource that is or was too slow for the node to lead shards: `disk`, `cpu` or `network`. Empty if the node is not slow. */
   readonly slow: string;
-  /** Groups that have no majority without this node. 0 is the metadata. */
+  /** The ids of the shards that would have no majority without this node. 0 stands for the cluster's metadata. */
   readonly neededBy: readonly number[];
 };
 
@@ -180,8 +203,9 @@ export type Standby = {
   readonly can_return_to: string | null;
   readonly behind_ms: number;
   readonly delay_ms: number;
-  /** Only during a switchover to this standby. */
+  /** The phase of a switchover to this standby. Absent if none is in progress. */
   readonly switchover?: 'waiting' | 'handed over';
+  /** The number of unacknowledged messages that the switchover still waits for. */
   readonly awaited_messages?: number | null;
 };
 
@@ -191,9 +215,9 @@ export type SwitchoverPreview = {
 
 export type RecoveredShard = {
   readonly shard: number;
-  /** The node from which the shard continues. */
+  /** The name of the node from whose data the shard is recovered. */
   readonly node: string;
-  /** The end of that node's log. Null: no replica has survived, and the shard starts empty. */
+  /** The last entry in that node's Raft log. Null if no replica has survived, so that the shard starts empty. */
   readonly lastEntry: { readonly term: number; readonly index: number } | null;
   readonly absent: readonly string[];
   readonly damaged: readonly string[];
@@ -210,11 +234,12 @@ export type RecoveredShard = {
 export type Attention = {
   readonly level: 'error' | 'warning' | 'note';
   readonly text: string;
+  /** The recommended next step, as a text for people. */
   readonly next: string;
-  /** The command for the next step. */
+  /** A command that carries out the next step, if there is one. */
   readonly command?: string;
   readonly kind?: string;
-  /** A time in the text. */
+  /** A time that `text` refers to, in milliseconds since 1970. */
   readonly at?: number;
   readonly about?: {
     readonly kind:
@@ -232,7 +257,7 @@ export type Attention = {
     readonly name: string;
     /** The routing key of a message that the exchange could not route. */
     readonly key?: string;
-    /** The tab of the object's page. */
+    /** The tab of the web UI that shows the problem, on the page of this object. */
     readonly part?: string;
   };
 };

@@ -6,7 +6,7 @@ type Numbers<Name extends string> = Readonly<Record<Name, number>>;
 
 type Flags<Name extends string> = Readonly<Record<Name, boolean>>;
 
-/** Some rows of a list, and the nodes that did not answer. */
+/** One part of a list. `silentNodes` names the nodes that did not answer, whose rows are missing. */
 export type ListPage<Row> = { readonly rows: readonly Row[]; readonly silentNodes: readonly string[] };
 
 type ListedPolicy = Strings<'vhost' | 'name' | 'pattern' | 'applyTo' | 'definition'> &
@@ -51,11 +51,12 @@ export type ListedTopology = {
 };
 
 export type ExplainedToken = {
-  /** Why the token is refused. */
+  /** Why a login with the token would be refused. Absent if the token is valid. */
   readonly fault?: string;
   readonly user: string;
   readonly tags: readonly string[];
   readonly unusedScopes: readonly string[];
+  /** When the token expires, in milliseconds since 1970. Absent if it has no expiry time. */
   readonly endsAtMs?: number;
   readonly permissions: readonly (Strings<'operation' | 'vhost' | 'name'> & { readonly routingKey?: string })[];
 };

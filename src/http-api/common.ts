@@ -1,10 +1,10 @@
-/** Arguments, headers or settings, with any names. */
+/** An object with arbitrary keys, such as arguments, headers or settings. */
 export type Table = Readonly<Record<string, unknown>>;
 
 export type NameInVhost = { readonly vhost: string; readonly name: string };
 
 export type Page<Row> = {
-  /** The number of rows that match the filter. */
+  /** The number of rows that match the filter, on all pages together. */
   readonly filtered_count: number;
   readonly item_count: number;
   readonly page: number;
@@ -14,25 +14,26 @@ export type Page<Row> = {
   readonly items: readonly Row[];
 };
 
-/** All rows, or with `?page` one page of them. */
+/** An array of all rows, or one page of them if the query has `page`. */
 export type List<Row> = readonly Row[] | Page<Row>;
 
 export type Sample = {
   readonly sample: number;
+  /** When the sample was taken, in milliseconds since 1970. */
   readonly timestamp: number;
-  /** The average growth of a counter per second since the previous sample. */
+  /** For a counter, its average increase per second since the previous sample. */
   readonly rate?: number;
-  /** The highest growth per second since the previous sample. */
+  /** For a counter, its highest increase per second since the previous sample. */
   readonly peak?: number;
 };
 
-/** Past values of a number, the newest first, if the query asks for them. */
+/** The past values of a statistic, the newest first. They are present only if the query asks for samples. */
 export type Sampled = { readonly avg?: number; readonly avg_rate?: number; readonly samples?: readonly Sample[] };
 
-/** The change of a number per second. `measured` is false while it is unknown. */
+/** The change of a statistic per second. `measured` is false while the rate is not known yet. */
 export type Rate = Sampled & { readonly rate: number; readonly measured?: boolean };
 
-/** Numbers, each with its rate in `NAME_details`. */
+/** Statistics, each with its rate of change in the field `NAME_details`. */
 export type Rated<Name extends string> = Readonly<Record<Name, number> & Record<`${Name}_details`, Rate>>;
 
 export type Lengths = Rated<'messages' | 'messages_ready' | 'messages_unacknowledged'>;

@@ -1,8 +1,8 @@
-/** The numbers of messages that a filter names only perhaps. */
+/** The numbers of messages for which it is uncertain whether they match a filter, by cause. */
 export type Doubts = {
-  /** Their time is not known exactly enough to compare it with a bound. */
+  /** The number of messages whose time is not known exactly enough to compare it with the filter's time range. */
   readonly time: number;
-  /** Their reason has other numbers or ids than `failure`, or ends with a cause. */
+  /** The number of messages whose failure reason differs from the filter's `failure` only in numbers, ids or an appended cause. */
   readonly reason: number;
 };
 

@@ -2,7 +2,7 @@ import type { ChannelDetails, ConsumerRow, HolderRow } from './clients.ts';
 import type { Lengths, Rated, Sampled, Table } from './common.ts';
 import type { Declared } from './topology.ts';
 
-/** The numbers that docs/reference/queue-metrics.md explains. They are missing while the queue has no leader. */
+/** The statistics of a queue, which docs/reference/queue-metrics.md describes. They are absent while the queue has no leader. */
 export type QueueNumbers = {
   readonly messages_ready?: number;
   readonly messages_behind?: number;
@@ -62,7 +62,7 @@ export type QueueRow = Declared &
     readonly shard?: number;
     readonly node?: string;
     readonly leader?: string;
-    /** The nodes with replicas. Missing for a queue in the memory of one node. */
+    /** The names of the nodes that have a replica of the queue. Absent for a queue that exists only in the memory of one node. */
     readonly members?: readonly string[];
     readonly online?: readonly string[];
     readonly operator_policy: string | null;
@@ -75,23 +75,26 @@ export type QueueRow = Declared &
     readonly consumer_utilisation?: number;
     readonly memory?: number;
     readonly history?: HistoryNumbers;
-    /** Whether the queue contains dead letters of other queues. Only if the query names this field. */
+    /** Whether the queue contains dead letters of other queues. Present only if the query names this field, for example in `columns`. */
     readonly has_dead_letters?: boolean;
   };
 
 export type QueueConsumer = ConsumerRow & {
-  /** The consumer holds a message that was lost with earlier consumers, and gets no other before it has acknowledged this one. */
+  /**
+   * True if the consumer holds a message that is suspected of having crashed earlier consumers. It gets no other message until it has
+   * settled that one.
+   */
   readonly holds_suspect?: boolean;
 };
 
-/** The dead-letter queue of a job queue, and its length. Empty if there is none. */
+/** The name of a job queue's dead-letter queue, and the number of messages in it. Empty if there is no such queue. */
 export type FailedJobs = { readonly queue?: string; readonly messages?: number };
 
 export type QueueDetails = QueueRow & {
-  /** Only for a job queue, and if the query names this field. */
+  /** The dead-letter queue of a job queue. Present only if the query names this field. */
   readonly failed_jobs?: FailedJobs;
   readonly consumer_details: readonly QueueConsumer[];
-  /** Clients that hold messages without a consumer, because they used `basic.get`. */
+  /** The clients that have fetched messages with `basic.get`, and have not acknowledged them yet. */
   readonly getter_details: readonly HolderRow[];
   readonly deliveries: readonly {
     readonly channel_details: ChannelDetails;
@@ -101,7 +104,7 @@ export type QueueDetails = QueueRow & {
   readonly head_message_timestamp: number | null;
   readonly exclusive_consumer_tag: string | null;
   readonly single_active_consumer_tag: string | null;
-  /** Only for queues with `x-parts`. */
+  /** The partitions of the queue. Present only for a queue with `x-parts`. */
   readonly parts?: readonly PartitionRow[];
 };
 
@@ -120,7 +123,7 @@ export type Replica = {
 
 type OfConsumer = { readonly consumer_tag?: string; readonly connection_name?: string; readonly client_name?: string };
 
-/** A reason why messages wait, or why a consumer gets none. */
+/** One reason why the messages of a queue are not delivered, or why a consumer gets none. */
 export type Explained = OfConsumer & {
   readonly of: 'messages' | 'consumer';
   readonly reason: string;
@@ -128,35 +131,46 @@ export type Explained = OfConsumer & {
   readonly messages?: number;
 };
 
+/** A message group: the messages of a queue that have the same value in the group header. */
 export type GroupRow = OfConsumer & {
   readonly name: string;
   readonly messages: number;
+  /** The number of the group's messages that are delivered but not acknowledged. */
   readonly out: number;
+  /** The state of the group's first message: `held` by a consumer, `resting` (delayed), `paced` (rate-limited) or `ready`. */
   readonly first: 'held' | 'resting' | 'paced' | 'ready';
+  /** How long a consumer has held the group's first message, in milliseconds. */
   readonly held_ms?: number;
+  /** The time in milliseconds until the group's first message can be delivered. */
   readonly waits_ms?: number;
+  /** How long the group's next undelivered message has been ready, in milliseconds. */
   readonly ready_ms?: number;
   readonly connection?: string;
 };
 
+/** A lease, by which a worker keeps its running jobs after it has lost its connection. */
 export type LeaseRow = {
+  /** The id of the lease. */
   readonly lease: number;
   readonly worker: string;
+  /** The number of messages that the worker holds by this lease. */
   readonly messages: number;
-  /** The ids of the first messages. */
+  /** The ids of the first of these messages. */
   readonly job_ids: readonly string[];
+  /** True if an operator has ended the lease, so that its messages are about to be requeued. */
   readonly released: boolean;
-  /** The time until the messages return to the queue, unless the lease is renewed. */
+  /** The time in milliseconds until the messages are requeued, unless the worker renews the lease. */
   readonly left_ms: number;
-  /** The number of all leases. If it is above the number of rows, the list is cut. */
+  /** The number of all leases of the queue. If it is above the number of rows, the list is truncated. */
   readonly total: number;
 };
 
+/** A version (release) of the application whose workers consume from a queue. */
 export type ReleaseRow = {
   readonly release: string;
   readonly workers: number;
   readonly waiting: number;
-  /** In queues with `x-release-start`. */
+  /** The percentage of the messages that this version gets as a canary. Present only in queues with `x-release-start`. */
   readonly share?: number;
   readonly done?: number;
   readonly failed?: number;
@@ -164,25 +178,25 @@ export type ReleaseRow = {
 
 export type StoredOffset = { readonly name: string; readonly offset: number };
 
-/** The things that the deletion of queues affects. */
+/** The messages, consumers and other queues that deleting some queues would affect. */
 export type Usage = {
   readonly messages: number;
   readonly messages_ready: number;
   readonly messages_resting: number;
   readonly consumers: number;
-  /** Queues whose leader does not answer. */
+  /** The number of queues that are missing from the counts, because their leader does not answer. */
   readonly uncounted_queues: number;
-  /** Some of the queues that send dead letters to these queues. */
+  /** The names of some of the queues that send dead letters to these queues. `dead_letter_source_count` counts all. */
   readonly dead_letter_sources: readonly string[];
   readonly dead_letter_source_count: number;
 };
 
 export type QueueNumber = {
-  /** The field in the row of a queue, such as `message_stats.expired`. */
+  /** The name of the statistic's field in a queue object, such as `message_stats.expired`. */
   readonly field: string;
   readonly unit: 'messages' | 'bytes' | 'time' | 'duration' | 'consumers' | 'groups' | 'share';
   readonly meaning: string;
-  /** Null: another part of the queue's page shows it. */
+  /** The title of the panel in which the web UI shows the statistic. Null if it is shown elsewhere. */
   readonly panel: string | null;
   readonly title: string | null;
 };

@@ -1,20 +1,26 @@
 import type { NameInVhost } from './common.ts';
 
-/** The conditions for the messages of a bulk operation. */
+/** The filter that selects the messages of a bulk operation. */
 export type TaskSearch = {
-  /** Headers with their values. An empty name means any header, an empty value any value. */
+  /** The headers that a message must have, with their values. An empty name matches any header, and an empty value any value. */
   readonly where?: Readonly<Record<string, string>>;
+  /** A topic pattern that the routing key must match. */
   readonly key?: string;
+  /** A string that the body must contain. */
   readonly text?: string;
+  /** Why the message was dead-lettered: `rejected`, `expired`, `maxlen` or `delivery_limit`. */
   readonly reason?: string;
-  /** Ignores case, and matches parts of values and texts. */
+  /** With `part`, `where` and `text` ignore case and match substrings. */
   readonly match?: 'part';
-  /** A reason from consumers, and the queue in which messages failed. */
+  /** The reason that a consumer gave for the message's last failure. */
   readonly failure?: string;
+  /** The name of the queue in which the message failed. */
   readonly failed_in?: string;
-  /** In `failure`, only `#` stands for other numbers. */
+  /** If true, the numbers and ids in `failure` must match too, except where it has the wildcard `#`. */
   readonly exact?: boolean;
+  /** The message was dead-lettered, or else published, before this time, in milliseconds since 1970. */
   readonly before?: number;
+  /** The message was dead-lettered, or else published, at or after this time, in milliseconds since 1970. */
   readonly after?: number;
   readonly notDone?: boolean;
   readonly withoutPolls?: boolean;
@@ -22,11 +28,11 @@ export type TaskSearch = {
   readonly states?: readonly string[];
   readonly withoutStates?: readonly string[];
   readonly inProperties?: readonly string[];
-  /** The number of messages that were selected one by one. */
+  /** The number of messages that were selected by their positions instead of by a filter. */
   readonly chosen?: number;
 };
 
-/** A bulk operation. */
+/** A bulk operation: a redrive, move, deletion or replay that the cluster runs in the background. */
 export type Task = {
   readonly id: string;
   readonly kind: string;
@@ -38,19 +44,23 @@ export type Task = {
   readonly state: string;
   readonly reason?: string;
   readonly node?: string;
+  /** The number of messages, or of queues, that the operation has processed so far. Absent while that is unknown. */
   readonly done?: number;
+  /** The maximum number of messages, or of queues, that the operation will process. */
   readonly total: number;
   readonly remarks: readonly string[];
-  /** Sentences about messages that the filter names only perhaps. Unlike `remarks`, they are no sign of a failure. */
+  /** Notes for people about messages that may or may not have matched the filter. Unlike `remarks`, they indicate no failure. */
   readonly notes?: readonly string[];
+  /** When the operation was started, in milliseconds since 1970. */
   readonly started_at: number;
+  /** When the operation ended, in milliseconds since 1970. Absent while it is in progress. */
   readonly ended_at?: number;
 };
 
-/** `missing` has the names of queues that do not exist. */
+/** A bulk operation that was just started. `missing` lists the requested queues that do not exist. */
 export type StartedTask = Task & { readonly missing?: readonly string[] };
 
-/** The answer to a move with `wait`. */
+/** The result of a move with `wait`. `left` is the number of messages that were not moved within the request's time limit. */
 export type Moved = {
   readonly moved: number;
   readonly left: number;
@@ -58,14 +68,17 @@ export type Moved = {
   readonly notes?: readonly string[];
 };
 
-/** The answer to a replay with `dry_run`. */
+/** The result of a replay with `dry_run`: the number of messages that it would copy. */
 export type ReplayCount = {
   readonly messages: number;
-  /** The messages by the present state of their jobs, if the queue has `x-track`. */
+  /** The numbers of these messages by the current state of their jobs. Present only if the queue has `x-track`. */
   readonly states?: Readonly<Record<string, number>>;
-  /** The number of messages that are left out, because the queue does not know their state. */
+  /** The number of messages that are left out, because the queue no longer knows the state of their jobs. */
   readonly undecided?: number;
-  /** At most this number of messages arrived within the margin of `since` or `until`. Only in the first answer. */
+  /**
+   * The maximum number of messages that may lie just outside `since` or `until`, because arrival times are approximate. Present only on
+   * the first page.
+   */
   readonly inexact?: number;
   readonly next?: number;
 };
@@ -104,16 +117,18 @@ export type Shovel = NameInVhost & {
   readonly forwarded?: number;
   readonly dropped?: number;
   readonly pending?: number;
-  /** In `src_table`. */
+  /** The number of rows in the outbox table `src_table` that are not published yet, counted up to 100,000. */
   readonly rows_waiting?: number;
+  /** The number of rows in the outbox table that can never be published. */
   readonly rows_set_aside?: number;
-  /** If `dest_protocol` is `http`. */
+  /** The number of HTTP requests per second. Present only if `dest_protocol` is `http`. */
   readonly calls_per_second?: number;
+  /** The number of HTTP requests without a 2xx response since the shovel started on its current node. */
   readonly failed_calls?: number;
-  /** The number of endpoints whose circuit is open. `resting` has only some of them. */
+  /** The number of HTTP endpoints whose circuit breaker is open. `resting` lists only some of them. */
   readonly endpoints_resting?: number;
   readonly resting?: readonly { readonly endpoint: string; readonly since: number; readonly reason: string }[];
-  /** Missing for users who may not read the queue. */
+  /** The latest response of each recently called HTTP endpoint. Absent for users who may not read the shovel's queue. */
   readonly last_answers?: readonly LastAnswer[];
 };
 

@@ -7,7 +7,7 @@ export type Policy = NameInVhost & {
   readonly definition: Table;
 };
 
-/** Global parameters have neither `vhost` nor `component`. */
+/** A runtime parameter. A global parameter has neither `vhost` nor `component`. */
 export type Parameter = {
   readonly vhost?: string;
   readonly component?: string;
@@ -19,33 +19,33 @@ export type GivenValue = { readonly value: unknown; readonly source: string; rea
 
 export type Setting = GivenValue & {
   readonly setting: string;
-  /** Why the setting has no effect on this queue. */
+  /** Why the setting has no effect on this queue. Null if it has one. */
   readonly no_effect: string | null;
-  /** Other values for the setting that do not apply. */
+  /** The values from other arguments or policies that this value overrides. */
   readonly overrides?: readonly GivenValue[];
 };
 
 export type QueueArgument = {
   readonly name: string;
-  /** The name in policies. */
+  /** The key that sets this argument in a policy. Null if policies cannot set it. */
   readonly policy_key: string | null;
   readonly label: string;
-  /** Sentences with names between backquotes. */
+  /** A description of the argument for people, with names in backquotes. */
   readonly meaning: string;
   readonly form: 'number' | 'text' | 'boolean';
   readonly unit: 'ms' | 'bytes' | null;
   readonly choices: readonly string[] | null;
   readonly queues: boolean;
   readonly streams: boolean;
-  /** Whether operator policies may set it. */
+  /** Whether operator policies may set the argument. */
   readonly operator_policies: boolean;
 };
 
 export type DeclaredJobQueue = {
-  /** The names of the queues that did not exist. */
+  /** The names of the queues that this request has created. */
   readonly created: readonly string[];
   readonly changes: readonly { readonly setting: string; readonly from?: unknown; readonly to?: unknown }[];
-  /** The settings of an earlier call, if this one has given none. */
+  /** The settings that the queue keeps from an earlier declaration. Present only if this request had none. */
   readonly kept_settings?: Table;
   readonly effective_arguments: Table;
   readonly warnings: readonly string[];
@@ -68,13 +68,13 @@ export type Loss = {
     | 'refuses';
   readonly messages: number;
   readonly ms?: number;
-  /** The target of the dead letters. */
+  /** Where the messages would be dead-lettered to. */
   readonly to?: string;
 };
 
 export type TotalLoss = Omit<Loss, 'to'> & { readonly queues: number };
 
-/** The effects of a change of a policy. */
+/** The effects that setting or removing a policy would have. */
 export type Preview = {
   /** The number of queues to which the policy would apply. */
   readonly queues: number;
@@ -83,7 +83,7 @@ export type Preview = {
   readonly changed: number;
   readonly surplus: number;
   readonly losses: readonly TotalLoss[];
-  /** Sentences about settings that would be lost or have no effect. */
+  /** Warnings for people about settings that would be lost or have no effect. */
   readonly remarks?: readonly string[];
   readonly first: readonly {
     readonly queue: string;
@@ -104,8 +104,8 @@ export type SharedLimit = NameInVhost &
   };
 
 /**
- * The result of an entry. `updated`: it existed, and now has the properties in the document. `differs`: it exists with other properties,
- * which cannot be changed. `dangling`: it refers to a missing object.
+ * The effect of an import on an object. `updated`: it existed, and now has the properties in the document. `differs`: it exists with
+ * other properties, which cannot be changed. `dangling`: it refers to an object that does not exist.
  */
 export type ImportOutcome =
   | 'created'
@@ -118,10 +118,10 @@ export type ImportOutcome =
   | 'failed';
 
 export type ImportResult = {
-  /** For example `queue 'q' in vhost '/'`. */
+  /** A description of the imported object, such as `queue 'q' in vhost '/'`. */
   readonly item: string;
   readonly outcome: ImportOutcome;
-  /** The reason of the outcome. For users and permissions, the changes. */
+  /** An explanation of the outcome for people. For users and permissions, it lists the changes. */
   readonly detail: string;
 };
 

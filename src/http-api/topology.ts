@@ -14,7 +14,7 @@ export type Declared = NameInVhost &
 export type ExchangeRow = Declared & {
   readonly internal: boolean;
   readonly message_stats: Rated<'publish_in' | 'publish_out' | 'drop_unroutable' | 'return_unroutable'>;
-  /** Routing keys of the latest messages that reached no queue. */
+  /** The routing keys of the latest messages that were routed to no queue. */
   readonly unroutable_keys?: readonly string[];
 };
 
@@ -25,7 +25,7 @@ export type BindingRow = {
   readonly destination_type: 'queue' | 'exchange';
   readonly routing_key: string;
   readonly arguments: Table;
-  /** The last part of the binding's path. */
+  /** The id of the binding among those between the same source and destination. It is the last segment of the binding's URL. */
   readonly properties_key: string;
 };
 
@@ -35,18 +35,18 @@ export type RouteStep = {
   readonly from: RouteEnd;
   readonly to: RouteEnd;
   readonly reason: string;
-  /** Whether the message takes this step. `reason` explains it. */
+  /** Whether the message would take this step. `reason` says why. */
   readonly taken: boolean;
 };
 
 export type RouteTrace = {
   readonly steps: readonly RouteStep[];
-  /** Names of the queues that receive the message. */
+  /** The names of the queues that would receive the message. */
   readonly queues: readonly string[];
   readonly outcome: string;
 };
 
-/** A probable mistake in a topology. */
+/** A probable mistake in the routing of a virtual host. */
 export type Finding = {
   readonly kind: 'unconsumed' | 'never-matches' | 'dead-letters-nowhere' | 'cycle' | 'ignored-argument';
   readonly text: string;
@@ -55,18 +55,21 @@ export type Finding = {
 
 export type FindingRow = Finding & { readonly vhost: string };
 
+/** A vertex of the routing graph: an exchange, a queue, another cluster, or several similar ones. */
 export type TopologyNode = {
   readonly id: string;
   readonly vhost: string;
   readonly kind: 'exchange' | 'queue' | 'cluster';
-  /** For a group, the common part of the names, such as `payments.*.*`. */
+  /** The name of the exchange or queue. For several similar ones, it is a pattern of their names, such as `payments.*.*`. */
   readonly name: string;
   readonly type: string;
   readonly messages?: number;
   readonly consumers?: number;
-  /** The number of similar queues or exchanges that the node stands for. */
+  /** The number of similar exchanges or queues that are merged into this vertex. Absent for a single one. */
   readonly members?: number;
+  /** The number of messages that enter the queue per second. */
   readonly publish_rate?: number;
+  /** The number of messages that the queue delivers per second. */
   readonly deliver_rate?: number;
 };
 
@@ -75,13 +78,13 @@ export type TopologyEdge = {
   readonly to: string;
   readonly kind: 'binding' | 'alternate' | 'dead-letter' | 'federation';
   readonly label: string;
-  /** The number of bindings that are drawn as one. */
+  /** The number of bindings or other routes that are merged into this edge. */
   readonly count: number;
 };
 
 export type Topology = {
   readonly nodes: readonly TopologyNode[];
   readonly edges: readonly TopologyEdge[];
-  /** The number of exchanges and queues beyond the maximum. */
+  /** The number of exchanges and queues that did not fit into the graph. */
   readonly left_out: number;
 };

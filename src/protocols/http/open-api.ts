@@ -71,10 +71,10 @@ const jsonBody = (schema: JsonObject): JsonObject => ({ requestBody: { content: 
 
 const operation = (about: string, { tag, body, bodyKind }: Action, content: JsonObject | undefined): JsonObject => ({
   summary: about,
-  ...(tag === 'anybody' ? { security: [] } : tag !== 'user' && { description: `Needs the tag \`${tag}\`.` }),
+  ...(tag === 'anybody' ? { security: [] } : tag !== 'user' && { description: `The user needs the tag \`${tag}\`.` }),
   ...(bodyKind === 'definitions' ? jsonBody(DEFINITIONS) : body && jsonBody(body.schema)),
   responses: {
     '2XX': { description: 'Success', content },
-    default: { description: 'The reason is in `reason`' },
+    default: { description: 'An error, which the field `reason` of the body describes' },
   },
 });

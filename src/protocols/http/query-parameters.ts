@@ -6,25 +6,41 @@ export type QueryParameters = Readonly<
 
 /** Each list that can answer with a page takes these parameters. */
 export const PAGING: QueryParameters = {
-  page: ['integer', 'The number of the page, from 1. Without it, the answer is an array of all rows.'],
+  page: ['integer', 'The number of the page, starting at 1. Without it, the response is an array of all rows.'],
   page_size: ['integer', 'The number of rows on a page.'],
-  name: ['string', 'With `page`, only rows whose name contains this string.'],
+  name: ['string', 'With `page`, returns only rows whose name contains this string.'],
   use_regex: ['boolean', 'Whether `name` is a regular expression.'],
-  where: ['string', 'With `page`, only rows that meet conditions such as `messages>0,consumers=0`.'],
+  where: ['string', 'With `page`, returns only rows that meet conditions such as `messages>0,consumers=0`.'],
   sort: ['string', 'The field by which rows are sorted.'],
   sort_reverse: ['boolean', 'Whether the order is descending.'],
-  columns: ['string', 'The fields of each row, separated by commas.'],
+  columns: ['string', 'The fields to return for each row, separated by commas. Default: all.'],
 };
 
-const QUEUE: QueryParameters = { queue: ['string', 'Looks for the id only in this queue.'] };
-const STATES: QueryParameters = { ...QUEUE, attempts: ['boolean', 'Whether the states list their attempts.'] };
-const JOB: QueryParameters = { ...STATES, wait: ['integer', 'Waits at most this many seconds for the job to end.'] };
-const COUNTED: QueryParameters = { counted: ['boolean', 'Whether the answer has the number of deleted messages.'] };
-const AFTER: QueryParameters = { after: ['string', 'The value of `next` in the previous answer.'] };
-const COUNT: QueryParameters = { count: ['integer', 'The maximum number of rows in the answer.'] };
-const ALL: QueryParameters = { all: ['boolean', 'Whether all are deleted, instead of those that the body names.'] };
-const PAUSED: QueryParameters = { paused: ['boolean', 'Whether schedules that run are left out.'] };
-const IMPORT: QueryParameters = { results: ['boolean', 'Whether the answer has counts and warnings.'] };
+const QUEUE: QueryParameters = {
+  queue: ['string', 'The queue of the job. Default: all queues with `x-track` that the user may read.'],
+};
+const STATES: QueryParameters = {
+  ...QUEUE,
+  attempts: ['boolean', 'Whether each state also lists the failed attempts at the job.'],
+};
+const JOB: QueryParameters = {
+  ...STATES,
+  wait: ['integer', 'Waits at most this many seconds for the job to end, up to 60. Default: no wait.'],
+};
+const COUNTED: QueryParameters = {
+  counted: ['boolean', 'Whether the response has a body with the number of deleted messages.'],
+};
+const AFTER: QueryParameters = {
+  after: ['string', 'The value of `next` in the previous response. Leave it out for the first page.'],
+};
+const COUNT: QueryParameters = { count: ['integer', 'The maximum number of rows in the response.'] };
+const ALL: QueryParameters = {
+  all: ['boolean', 'If true, all messages are deleted, instead of those that the request body selects.'],
+};
+const PAUSED: QueryParameters = { paused: ['boolean', 'If true, only paused schedules are listed.'] };
+const IMPORT: QueryParameters = {
+  results: ['boolean', 'Whether the response has a body with the counts, results and warnings of the import.'],
+};
 
 /** The parameters other than `PAGING`, by the keys of `Answers`. */
 export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
@@ -32,31 +48,34 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'DELETE warren/messages/:vhost/:id': {
     ...JOB,
     revoke: ['boolean', 'Whether a job with this id is also cancelled if it arrives later.'],
-    expected_in: ['string', 'With `revoke`, queues that get the mark in any case, separated by commas.'],
+    expected_in: ['string', 'With `revoke`, queues in which the job may still arrive, separated by commas.'],
     keep_dead_letters: [
       'boolean',
-      'With `revoke`, a job that has failed, or runs and then fails, keeps its dead letter.',
+      'With `revoke`, leaves a job in its dead-letter queue if it has failed, or is running and then fails.',
     ],
   },
   'GET warren/messages/:vhost/:id/events': STATES,
   'PUT warren/messages/:vhost/:id/result': QUEUE,
   'GET warren/results/:vhost/:queue/:id': {
-    wait: ['number', 'Waits at most this many seconds for the result.'],
-    version: ['integer', 'With `wait`, waits for a result with another version.'],
-    states: ['boolean', 'Whether a result that is missing or not final comes with the states of its job.'],
+    wait: ['number', 'Waits at most this many seconds for the result to exist. Default: no wait.'],
+    version: ['integer', 'With `wait`, waits until the stored result no longer has this `version`.'],
+    states: ['boolean', 'Whether the response also has the states of the job, unless the result is final.'],
   },
-  'GET warren/queues/:vhost/:queue/leases': { lease: ['integer', 'Only the lease with this id.'] },
+  'GET warren/queues/:vhost/:queue/leases': { lease: ['integer', 'Returns only the lease with this id.'] },
   'GET warren/queues/:vhost/:queue/messages': {
     ...AFTER,
     ...COUNT,
-    truncate: ['integer', 'The maximum number of bytes of each body.'],
+    truncate: ['integer', 'The maximum number of bytes to return of each message body.'],
   },
   'GET warren/queues/:vhost/:queue/failures': AFTER,
   'GET warren/queues/:vhost/:queue/groups': COUNT,
   'GET warren/delays/:vhost/:exchange': AFTER,
   'GET schedules': PAUSED,
   'GET schedules/:vhost': PAUSED,
-  'GET warren/audit': { before: ['integer', 'The value of `next` in the previous answer.'], ...COUNT },
+  'GET warren/audit': {
+    before: ['integer', 'The value of `next` in the previous response. Leave it out for the first page.'],
+    ...COUNT,
+  },
   'DELETE warren/delays/:vhost/:exchange': ALL,
   'DELETE warren/dead-letters/:vhost': ALL,
   'DELETE queues/:vhost/:queue': {

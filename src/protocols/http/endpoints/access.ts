@@ -22,9 +22,12 @@ const showAccess = action('management', (call: Call) => {
 
 /** Pages use this to hide actions that the caller may not perform. */
 export const ACCESS = declared({
-  '/warren/access': { about: 'The virtual hosts in which the caller has each kind of permission', GET: listAccess },
+  '/warren/access': {
+    about: 'Lists the virtual hosts in which the caller has each kind of permission',
+    GET: listAccess,
+  },
   '/warren/access/:vhost/:name': {
-    about: 'Whether the caller has permission to configure, write and read this name',
+    about: 'Returns whether the caller may configure, write and read the queue or exchange with this name',
     GET: showAccess,
   },
 });

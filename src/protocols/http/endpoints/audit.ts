@@ -23,5 +23,8 @@ const listEvents = action('auditor', async ({ management, query }: Call) => {
 });
 
 export const AUDIT = declared({
-  '/warren/audit': { about: 'Events of the [audit trail](operate/audit.md), the latest first', GET: listEvents },
+  '/warren/audit': {
+    about: 'Lists the events of the [audit trail](operate/audit.md), the latest first',
+    GET: listEvents,
+  },
 });

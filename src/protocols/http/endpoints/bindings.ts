@@ -100,28 +100,28 @@ function change(
   });
 }
 
-const allBindings = { about: 'All bindings, or those of a virtual host', GET: listBindings };
+const allBindings = { about: 'Lists all bindings, or those of a virtual host', GET: listBindings };
 
 export const BINDINGS = declared({
   '/bindings': allBindings,
   '/bindings/:vhost': allBindings,
   '/bindings/:vhost/e/:source/q/:destination': {
-    about: 'Bindings between an exchange and a queue; `POST` adds one',
+    about: '`GET` lists the bindings between an exchange and a queue, `POST` adds one',
     GET: listBetween('queue'),
     POST: bind('queue'),
   },
   '/bindings/:vhost/e/:source/q/:destination/:key': {
-    about: 'A binding between an exchange and a queue; `DELETE` removes it',
+    about: '`GET` returns a binding between an exchange and a queue, `DELETE` removes it',
     GET: showBinding('queue'),
     DELETE: unbind('queue'),
   },
   '/bindings/:vhost/e/:source/e/:destination': {
-    about: 'Bindings between two exchanges; `POST` adds one',
+    about: '`GET` lists the bindings between two exchanges, `POST` adds one',
     GET: listBetween('exchange'),
     POST: bind('exchange'),
   },
   '/bindings/:vhost/e/:source/e/:destination/:key': {
-    about: 'A binding between two exchanges; `DELETE` removes it',
+    about: '`GET` returns a binding between two exchanges, `DELETE` removes it',
     GET: showBinding('exchange'),
     DELETE: unbind('exchange'),
   },

@@ -214,21 +214,26 @@ export function messageJson(row: QueuedMessageRow, truncate: number) {
 
 export const BROWSING = declared({
   '/warren/queues/:vhost/:queue/messages': {
-    about: 'The messages of a queue in order, including unacknowledged ones',
+    about: 'Lists the messages of a queue in order, including unacknowledged ones, without removing them',
     GET: browse,
   },
   '/warren/queues/:vhost/:queue/find': {
     about:
-      'Matching messages among the next thousands; with `count: 0`, their number: `free`, and `held` by consumers; with `certain`, only those that a deletion would take',
+      'Searches the next few thousand messages of a queue; with `count: 0`, only counts the matches, as `free` (waiting) and `held` (unacknowledged); with `certain`, leaves out doubtful matches, as a deletion does',
     POST: find,
   },
   '/warren/queues/:vhost/:queue/failures': {
-    about: '[Why](use/dead-letters.md#why-they-failed) the next thousands of messages failed, in groups to add up',
+    about:
+      'Groups the next few thousand messages of a queue by [why they failed](use/dead-letters.md#why-they-failed); add up the groups of all pages',
     GET: listFailures,
   },
   '/warren/queues/:vhost/:queue/groups': {
-    about: 'The longest [groups](use/groups.md) of a queue, and the client and consumer that hold each',
+    about:
+      'Lists the [message groups](use/groups.md) with the most messages in a queue, and the consumer that each waits for',
     GET: listGroups,
   },
-  '/warren/queues/:vhost/:queue/messages/:position/body': { about: 'The whole body of a message', GET: downloadBody },
+  '/warren/queues/:vhost/:queue/messages/:position/body': {
+    about: 'Downloads the whole body of a message, which stays in its queue',
+    GET: downloadBody,
+  },
 });

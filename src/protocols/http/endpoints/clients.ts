@@ -219,30 +219,30 @@ const listConsumers = action('management', async (call: Call) => {
   });
 });
 
-const allConnections = { about: 'The connections to all nodes', GET: listConnections };
-const allChannels = { about: 'The channels of all connections', GET: listChannels };
+const allConnections = { about: 'Lists the connections to all nodes', GET: listConnections };
+const allChannels = { about: 'Lists the channels of all connections', GET: listChannels };
 
-const everyConsumer = { about: 'The consumers of all channels', GET: listConsumers };
+const everyConsumer = { about: 'Lists the consumers of all channels', GET: listConsumers };
 
 export const CLIENTS = declared({
   '/connections': allConnections,
   '/vhosts/:vhost/connections': allConnections,
   '/connections/:connection': {
     about:
-      'A connection; `DELETE` closes it, and `?rest=600` suspends its client: it gets no messages for 600 seconds after it has reconnected',
+      '`GET` returns a connection; `DELETE` closes it, and with `?rest=600` also suspends deliveries to its client for 600 seconds, even if it reconnects',
     GET: action('management', async (call: Call) => ok(connectionJson(call, await findConnection(call)))),
     DELETE: closeOne,
   },
-  '/connections/:connection/channels': { about: 'The channels of a connection', GET: listChannelsOfConnection },
-  '/connections/:connection/sessions': { about: 'The sessions of a connection by AMQP 1.0', GET: listSessions },
+  '/connections/:connection/channels': { about: 'Lists the channels of a connection', GET: listChannelsOfConnection },
+  '/connections/:connection/sessions': { about: 'Lists the sessions of an AMQP 1.0 connection', GET: listSessions },
   '/connections/username/:user': {
-    about: 'The connections of a user; `DELETE` closes them',
+    about: '`GET` lists the connections of a user, `DELETE` closes them',
     GET: listConnectionsOfUser,
     DELETE: closeAllOfUser,
   },
   '/channels': allChannels,
   '/vhosts/:vhost/channels': allChannels,
-  '/channels/:channel': { about: 'A channel, with its consumers', GET: showChannel },
+  '/channels/:channel': { about: 'Returns a channel, with its consumers', GET: showChannel },
   '/consumers': everyConsumer,
   '/consumers/:vhost': everyConsumer,
 });

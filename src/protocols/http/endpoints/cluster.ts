@@ -287,22 +287,25 @@ const effectiveSettings = action('administrator', ({ settings }: Call) => ({
 }));
 
 export const CLUSTER = declared({
-  '/overview': { about: 'Totals of the cluster, its listeners and message rates', GET: overview },
+  '/overview': { about: 'Returns the totals, message rates and listeners of the cluster', GET: overview },
   '/version': {
-    about: 'The version of RabbitMQ whose API this is',
+    about: 'Returns the version of RabbitMQ with which this API is compatible',
     GET: action('anybody', () => ok(RABBITMQ_VERSION)),
   },
-  '/config/effective': { about: 'The configuration of the node as text, without secrets', GET: effectiveSettings },
-  '/nodes': { about: 'The nodes of the cluster', GET: listNodes },
-  '/nodes/:node': { about: 'A node', GET: showNode },
-  '/nodes/:node/memory': { about: 'The memory that a node uses', GET: showMemory },
+  '/config/effective': {
+    about: 'Returns the configuration of the node as text, without secrets',
+    GET: effectiveSettings,
+  },
+  '/nodes': { about: 'Lists the nodes of the cluster', GET: listNodes },
+  '/nodes/:node': { about: 'Returns a node', GET: showNode },
+  '/nodes/:node/memory': { about: 'Returns the memory that a node uses', GET: showMemory },
   '/whoami': {
-    about: 'The name and the tags of the caller',
+    about: 'Returns the name and the tags of the caller',
     GET: action('management', ({ caller }: Call) => ok({ name: caller.user, tags: [...caller.tags] })),
   },
   // Scripts that RabbitMQ's page loads. `dispatcher.js` belongs to the page itself.
   '/extensions': {
-    about: 'The script of the web UI',
+    about: 'Lists the scripts of the web UI, in the format of the extensions of RabbitMQ',
     GET: action('management', () => ok([{ javascript: 'dispatcher.js' }])),
   },
 });

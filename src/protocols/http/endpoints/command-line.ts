@@ -177,18 +177,22 @@ const makeChange = action('administrator', async ({ management, body }: Call) =>
 
 export const COMMAND_LINE = declared({
   '/warren/cli/lists/:list': {
-    about: 'For the command line: a list such as `connections`, of all virtual hosts',
+    about: 'For the command line: lists objects of one kind, such as `connections`, in all virtual hosts',
     GET: list,
   },
-  '/warren/cli/parameters': { about: 'For the command line: the stored parameters', GET: listParameters },
-  '/warren/cli/topology': { about: 'For the command line: the answer to `warren topology`', GET: showTopology },
+  '/warren/cli/parameters': { about: 'For the command line: lists the runtime parameters', GET: listParameters },
+  '/warren/cli/topology': {
+    about: 'For the command line: returns the routing graph that `warren topology` shows',
+    GET: showTopology,
+  },
   '/warren/cli/changes': {
     about:
       'For the command line: changes a user, a virtual host, permissions, limits, a policy, a parameter or a shovel, or closes a connection',
     POST: makeChange,
   },
   '/warren/cli/check-broker': {
-    about: 'For the command line: the reason why this node cannot log in at another broker',
+    about:
+      'For the command line: tests whether this node can log in to another broker, and returns the error if it cannot',
     POST: action(
       'administrator',
       async call => ok({ problem: orRefuse(await call.management.shovels.checkBroker(call.body.uri)) }),
@@ -196,7 +200,7 @@ export const COMMAND_LINE = declared({
     ),
   },
   '/warren/cli/explain-token': {
-    about: 'For the command line: the user and the permissions in a token',
+    about: 'For the command line: returns the user and the permissions that an OAuth 2.0 token grants',
     POST: action(
       'administrator',
       async call => ok({ ...orRefuse(await explainToken(call.management.logins, call.body.token)) }),

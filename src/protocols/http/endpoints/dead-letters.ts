@@ -54,12 +54,13 @@ const reject = action(
 export const DEAD_LETTERS = declared({
   '/warren/queues/:vhost/:queue/reject': { about: 'Dead-letters the messages at `positions`', POST: reject },
   '/warren/dead-letters': {
-    about: '[Deleted queues](reference/dead-letters.md#when-the-queue-is-deleted) whose dead letters cannot be sent',
+    about:
+      'Lists the [deleted queues](reference/dead-letters.md#when-the-queue-is-deleted) whose dead letters still wait for their target',
     GET: listLeft,
   },
   '/warren/dead-letters/:vhost': {
     about:
-      'Deleted queues of a virtual host whose dead letters cannot be sent; `DELETE` drops the dead letters of those in `queues`, or with `?all=true` of all',
+      '`GET` lists the deleted queues of a virtual host whose dead letters still wait for their target; `DELETE` drops the dead letters of the queues in `queues`, or of all with `?all=true`',
     GET: listLeft,
     DELETE: dropLeft,
   },

@@ -95,7 +95,8 @@ async function uploaded({ body, share }: Call): Promise<DefinitionsBody & { read
 }
 
 const definitions = {
-  about: '[Definitions](operate/definitions.md) of the cluster or a virtual host; `POST` imports them',
+  about:
+    '`GET` exports the [definitions](operate/definitions.md) of the cluster or a virtual host, `POST` imports them',
   GET: exportDefinitions,
   POST: { ...importDefinitions, bodyKind: 'definitions' },
 } as const;

@@ -65,9 +65,13 @@ const downloadBody = action('management', async (call: Call) => {
 /** Messages that a delayed exchange holds back, as `warren delays` lists and cancels them. */
 export const DELAYS = declared({
   '/warren/delays/:vhost/:exchange': {
-    about: '[Delayed messages](use/delays.md) of an exchange; `DELETE` cancels those in `ids`, or with `?all=true` all',
+    about:
+      '`GET` lists the [messages that wait](use/delays.md) in a delayed exchange; `DELETE` deletes those in `ids`, or all with `?all=true`',
     GET: listDelayed,
     DELETE: cancelDelayed,
   },
-  '/warren/delays/:vhost/:exchange/:id/body': { about: 'The whole body of a delayed message', GET: downloadBody },
+  '/warren/delays/:vhost/:exchange/:id/body': {
+    about: 'Downloads the whole body of a message that waits in a delayed exchange',
+    GET: downloadBody,
+  },
 });

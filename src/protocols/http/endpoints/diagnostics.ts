@@ -145,28 +145,38 @@ const listFindings = action('management', async (call: Call) => {
   return ok(rows);
 });
 
-const graph = { about: 'Exchanges, queues and their connections, with rates', GET: showTopology };
+const graph = {
+  about: 'Returns the exchanges and queues as a graph, with the routes between them and message rates',
+  GET: showTopology,
+};
 
 const mistakes = {
   about:
-    'Probable mistakes: queues without consumers, bindings that never match, dead letters without a queue, cycles, arguments without an effect',
+    'Lists probable mistakes: queues without consumers, bindings that never match, dead letters that reach no queue, cycles, and arguments without effect',
   GET: listFindings,
 };
 
 export const DIAGNOSTICS = declared({
   '/warren/attention': {
-    about: 'The problems that [`warren status`](reference/cli.md#status) lists, each with the next step',
+    about:
+      'Lists the problems that [`warren status`](reference/cli.md#status) reports, each with the recommended next step',
     GET: listProblems,
   },
-  '/warren/trace-route/:vhost': { about: 'The queues that such a message would reach, and the reasons', POST: trace },
+  '/warren/trace-route/:vhost': {
+    about:
+      'Shows which queues a message with this exchange, routing key and headers would reach, and why; nothing is published',
+    POST: trace,
+  },
   '/warren/topology': graph,
   '/warren/topology/:vhost': graph,
   '/warren/failed-queues': {
-    about: 'Queues with dead letters, their origin, and the reason of the first message',
+    about:
+      'Lists the queues that contain dead letters, with the queues that these come from, and why the first one failed',
     GET: listFailed,
   },
   '/warren/queue-use/:vhost': {
-    about: 'Messages and consumers of these queues, and other queues that send dead letters to them',
+    about:
+      'Shows what deleting the given queues would affect: their messages, their consumers, and the queues that send dead letters to them',
     POST: showUse,
   },
   '/warren/findings': mistakes,

@@ -109,24 +109,24 @@ const listBindingsOf = (end: 'source' | 'destination') =>
     return answerBindings(call, exchange === undefined ? [] : bindingRowsOfExchange(topology, exchange.record, end));
   });
 
-const allExchanges = { about: 'All exchanges, or those of a virtual host', GET: listExchanges };
+const allExchanges = { about: 'Lists all exchanges, or those of a virtual host', GET: listExchanges };
 
 export const EXCHANGES = declared({
   '/exchanges': allExchanges,
   '/exchanges/:vhost': allExchanges,
   '/exchanges/:vhost/:exchange': {
-    about: 'An exchange; `PUT` declares it, `DELETE` deletes it',
+    about: '`GET` returns an exchange, `PUT` declares it, `DELETE` deletes it',
     GET: showExchange,
     PUT: declareExchange,
     DELETE: deleteExchange,
   },
   '/exchanges/:vhost/:exchange/publish': { about: 'Publishes a message, and answers when it is stored', POST: PUBLISH },
   '/exchanges/:vhost/:exchange/bindings/source': {
-    about: 'Bindings that take messages from an exchange',
+    about: 'Lists the bindings whose source is this exchange',
     GET: listBindingsOf('source'),
   },
   '/exchanges/:vhost/:exchange/bindings/destination': {
-    about: 'Bindings that bring messages to an exchange',
+    about: 'Lists the bindings whose destination is this exchange',
     GET: listBindingsOf('destination'),
   },
 });

@@ -48,12 +48,18 @@ const putClusterName = action(
 );
 
 export const FEATURES = declared({
-  '/feature-flags': { about: 'The feature flags of RabbitMQ, which are all enabled', GET: listFlags },
+  '/feature-flags': { about: 'Lists the feature flags of RabbitMQ, which are all enabled', GET: listFlags },
   '/feature-flags/:flag/enable': { about: 'Has no effect, because all feature flags are enabled', PUT: enableFlag },
-  '/deprecated-features': { about: 'An empty list', GET: action('management', () => ok([])) },
-  '/deprecated-features/used': { about: 'An empty list', GET: action('management', () => ok([])) },
+  '/deprecated-features': {
+    about: 'Returns an empty list, for compatibility with RabbitMQ',
+    GET: action('management', () => ok([])),
+  },
+  '/deprecated-features/used': {
+    about: 'Returns an empty list, for compatibility with RabbitMQ',
+    GET: action('management', () => ok([])),
+  },
   '/cluster-name': {
-    about: 'The name of the cluster that users and other brokers see',
+    about: '`GET` returns the name of the cluster that users and other brokers see, `PUT` changes it',
     GET: action('management', (call: Call) => ok({ name: clusterNameOf(call) })),
     PUT: putClusterName,
   },

@@ -59,8 +59,8 @@ const restartLink = action('policymaker', async (call: Call) => {
   return NO_CONTENT;
 });
 
-const everyLink = { about: 'The links of [federation](operate/federation.md)', GET: allLinks };
-const brokenLinks = { about: 'The links of federation that are not running', GET: linksDown };
+const everyLink = { about: 'Lists the links of [federation](operate/federation.md)', GET: allLinks };
+const brokenLinks = { about: 'Lists the links of federation that are not running', GET: linksDown };
 
 export const FEDERATION = declared({
   '/federation-links': everyLink,
@@ -68,15 +68,15 @@ export const FEDERATION = declared({
   '/federation-links/state/down': brokenLinks,
   '/federation-links/:vhost/state/down': brokenLinks,
   '/federation-links/vhost/:vhost/:id/:node/restart': {
-    about: 'Restarts all links of the upstream of a link',
+    about: 'Restarts all federation links that have the same upstream as this link',
     DELETE: restartLink,
   },
   '/federation-upstreams/vhost/:vhost/:name/pause': {
-    about: 'Stops the links of an upstream',
+    about: 'Stops the federation links of an upstream',
     PUT: changeWork('upstreams', 'pause'),
   },
   '/federation-upstreams/vhost/:vhost/:name/resume': {
-    about: 'Starts the links of an upstream',
+    about: 'Starts the federation links of an upstream',
     PUT: changeWork('upstreams', 'resume'),
   },
 });

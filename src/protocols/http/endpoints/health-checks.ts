@@ -128,7 +128,7 @@ const nodeHealth = check((call, state) => {
 const leaderless = { about: 'Fails if a shard has no leader', GET: withoutLeader };
 const service = { about: 'Fails while this node cannot serve clients', GET: isServing };
 
-const health = { about: 'The status is `failed` if the node does not answer or is stopping', GET: nodeHealth };
+const health = { about: 'Returns the status `failed` if the node does not answer or is stopping', GET: nodeHealth };
 
 export const HEALTH_CHECKS = declared({
   '/health/checks/alarms': {

@@ -98,17 +98,17 @@ const replay = action(
 export const HISTORY = declared({
   '/warren/queues/:vhost/:queue/history': {
     about:
-      'The numbers of [past messages](use/history.md#search-past-messages) over time; `POST` returns matching ones among the next thousands, backwards with `newest_first`',
+      '`GET` counts the [past messages](use/history.md#search-past-messages) of a queue in each period of time; `POST` searches the next few thousand of them, backwards with `newest_first`',
     GET: timeLine,
     POST: find,
   },
   '/warren/queues/:vhost/:queue/history/:position/body': {
-    about: 'The whole body of a past message',
+    about: 'Downloads the whole body of a message from the history of a queue',
     GET: downloadBody,
   },
   '/warren/queues/:vhost/:queue/replay': {
     about:
-      'Replays past messages in a [bulk operation](use/dead-letters.md#bulk-operations); with `dry_run`, returns their number, also by state',
+      'Starts a [bulk operation](use/dead-letters.md#bulk-operations) that copies past messages into a queue; with `dry_run`, only counts them, in total and by job state',
     POST: replay,
   },
 });

@@ -33,11 +33,12 @@ const releaseLease = action('management', (call: Call) =>
 
 export const LEASES = declared({
   '/warren/queues/:vhost/:queue/leases': {
-    about: 'The [leases](reference/leases.md) of a queue, with their workers and jobs; `?lease=` selects one',
+    about:
+      'Lists the [leases](reference/leases.md) by which disconnected workers keep their running jobs; `?lease=` selects one',
     GET: listLeases,
   },
   '/warren/queues/:vhost/:queue/leases/:lease': {
-    about: 'Releases a lease, if it exists: its jobs return to the queue within 5 seconds, without a failure',
+    about: 'Ends a lease, if it exists: its jobs are requeued within 5 seconds, which does not count as a failure',
     DELETE: releaseLease,
   },
 });

@@ -70,13 +70,13 @@ const isLimit = (value: JsonValue | undefined): boolean => typeof value === 'num
 
 export const LIMITS = declared({
   '/vhost-limits': {
-    about: 'The limits of all virtual hosts',
+    about: 'Lists the limits of all virtual hosts',
     GET: action('management', ({ management, caller }: Call) =>
       ok(vhostRows(management.administration.view.vhosts().filter(({ vhost }) => caller.sees(vhost)))),
     ),
   },
   '/vhost-limits/:vhost': {
-    about: 'The limits of a virtual host',
+    about: 'Lists the limits of a virtual host',
     GET: action('management', (call: Call) => {
       const record = findVhost(call);
       call.caller.requireVhost(record.vhost);
@@ -84,25 +84,25 @@ export const LIMITS = declared({
     }),
   },
   '/vhost-limits/:vhost/:limit': changes(
-    'A limit of a virtual host: `max-connections` or `max-queues`',
+    '`PUT` sets the limit `max-connections` or `max-queues` of a virtual host, `DELETE` removes it',
     'vhost',
     call => findVhost(call).vhost,
   ),
   '/user-limits': {
-    about: 'The limits of all users',
+    about: 'Lists the limits of all users',
     GET: action('management', ({ management, caller }: Call) =>
       ok(userRows(management.administration.view.users().filter(({ user }) => maySee(caller, user)))),
     ),
   },
   '/user-limits/:user': {
-    about: 'The limits of a user',
+    about: 'Lists the limits of a user',
     GET: action('management', (call: Call) => {
       if (!maySee(call.caller, call.path.user!)) call.caller.require('administrator');
       return ok(userRows([findUser(call)]));
     }),
   },
   '/user-limits/:user/:limit': changes(
-    'A limit of a user: `max-connections` or `max-channels`',
+    '`PUT` sets the limit `max-connections` or `max-channels` of a user, `DELETE` removes it',
     'user',
     call => findUser(call).user,
   ),

@@ -38,12 +38,12 @@ const listSources = action('monitoring', async (call: Call) => {
 
 export const LOGIN_ATTEMPTS = declared({
   '/auth/attempts/:node': {
-    about: 'The numbers of logins to a node by protocol; `DELETE` resets them',
+    about: '`GET` counts the login attempts at a node by protocol, `DELETE` resets the counters',
     GET: listAttempts,
     DELETE: resetAttempts,
   },
   '/auth/attempts/:node/source': {
-    about: 'An empty list; `DELETE` resets the numbers of logins',
+    about: '`GET` returns an empty list, `DELETE` resets the login counters of the node',
     GET: listSources,
     DELETE: resetAttempts,
   },

@@ -86,26 +86,33 @@ const cancelSwitchover = action('administrator', async ({ management }: Call) =>
 
 /** Members of the cluster, with the fields of `warren cluster members --json`. */
 export const MEMBERS = declared({
-  '/warren/members': { about: 'The nodes of the cluster, as `warren cluster members` lists them', GET: listMembers },
+  '/warren/members': {
+    about: 'Lists the nodes of the cluster, as `warren cluster members` lists them',
+    GET: listMembers,
+  },
   '/warren/members/:node': {
-    about: 'The `standing` of a node: `leaving` drains it, `staying` cancels that, `removed` removes it',
+    about:
+      'Sets the `standing` of a node: `leaving` drains it, `staying` stops draining it, `removed` removes it from the cluster',
     PUT: changeMember,
   },
-  '/warren/standbys': { about: 'The [standbys](operate/standby.md) in other sites', GET: listStandbys },
+  '/warren/standbys': {
+    about: 'Lists the [standbys](operate/standby.md), which keep copies of the cluster at other sites',
+    GET: listStandbys,
+  },
   '/warren/standbys/take-over': {
     about:
-      'Lists the queues that can drop messages while a switchover waits; cancels a switchover that waits for consumers, or whose standby has not answered',
+      '`GET` lists the queues that could drop messages during a switchover to a standby; `DELETE` cancels a switchover that still waits for consumers or for its standby',
     GET: previewSwitchover,
     DELETE: cancelSwitchover,
   },
   '/warren/standbys/:standby/take-over': {
     about:
-      'Starts a switchover: deliveries stop, then clients are disconnected, and the standby catches up and becomes the primary; with `force`, also if clients still have messages after `wait_ms`',
+      'Starts a switchover: deliveries stop, clients are disconnected, and the standby catches up and becomes the primary; with `force`, it goes ahead even if messages are still unacknowledged after `wait_ms`',
     POST: switchover,
   },
   '/warren/recover-shard': {
     about:
-      'Shows how a `shard` without a majority can be [recovered](operate/recovery.md#recover-a-shard); with `accept_loss`, recovers it',
+      'Shows how a `shard` that has lost its majority can be [recovered](operate/recovery.md#recover-a-shard); with `accept_loss`, recovers it, which can lose messages',
     POST: recoverShard,
   },
   '/warren/finish-upgrade': {

@@ -96,7 +96,7 @@ function mayGoOn(call: Call, { asked }: MessageStates): boolean {
 
 export const MESSAGE_EVENTS = declared({
   '/warren/messages/:vhost/:id/events': {
-    about: 'The state of a message [after each change](use/job-state.md#watch-a-job), as server-sent events',
+    about: 'Sends the state of a job [after each change](use/job-state.md#watch-a-job), as server-sent events',
     GET: action('user', messageEvents),
   },
 });

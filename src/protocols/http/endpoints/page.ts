@@ -141,31 +141,33 @@ const listNumbers = action('management', () =>
 export const PAGE = declared({
   '/login': { about: 'Checks a user name and a password', POST: checkLogin },
   '/auth': {
-    about: 'The address where the web UI gets its [tokens](operate/oauth2.md#login-to-the-web-ui)',
+    about:
+      'Returns the OAuth 2.0 settings with which the web UI gets its [tokens](operate/oauth2.md#login-to-the-web-ui)',
     GET: tellIssuer,
   },
   '/warren/session': {
-    about: 'The caller; `POST` logs in to the web UI with a cookie, `DELETE` logs out',
+    about: '`GET` returns the user who is logged in, `POST` logs in to the web UI with a cookie, `DELETE` logs out',
     POST: logIn,
     GET: action('management', (call: Call) => who(call.caller, call)),
     DELETE: logOut,
   },
   '/warren/cluster': {
-    about: 'Nodes, shards and totals, as `warren status --json` shows them',
+    about: 'Returns the nodes, shards and message totals of the cluster, as `warren status --json` shows them',
     GET: action('management', async ({ management, caller }: Call) =>
       ok(clusterJson(await management.state(), caller.has('monitoring'))),
     ),
   },
   '/warren/queue-arguments': {
-    about: 'The effective [arguments](reference/arguments.md) of queues: label, meaning, unit and choices',
+    about:
+      'Lists the supported queue [arguments](reference/arguments.md), each with its label, meaning, unit and allowed values',
     GET: listArguments,
   },
   '/warren/queue-numbers': {
-    about: 'Descriptions of the [numbers](reference/queue-metrics.md) of a queue',
+    about: 'Lists the [statistics](reference/queue-metrics.md) that queues have, each with its meaning and unit',
     GET: listNumbers,
   },
   '/warren/queues/:vhost/:queue/settings': {
-    about: 'The settings in force, and whether each comes from an argument or a policy',
+    about: 'Lists the effective settings of a queue, and whether each comes from an argument or a policy',
     GET: listSettings,
   },
 });

@@ -172,16 +172,20 @@ const oneParameter = {
   DELETE: clearParameter,
 };
 
-const someParameters = { about: 'Parameters of virtual hosts', GET: listParameters };
+const someParameters = { about: 'Lists the runtime parameters of virtual hosts', GET: listParameters };
 
 export const PARAMETERS = declared({
   '/parameters': someParameters,
   '/parameters/:component': someParameters,
   '/parameters/:component/:vhost': someParameters,
   '/parameters/:component/:vhost/:name': {
-    about: 'A parameter of a virtual host, such as a `shovel` or a `schedule`',
+    about:
+      '`GET` returns a runtime parameter of a virtual host, such as a `shovel` or a `schedule`; `PUT` sets it, `DELETE` deletes it',
     ...oneParameter,
   },
-  '/global-parameters': { about: 'Parameters of the cluster', GET: listGlobalParameters },
-  '/global-parameters/:name': { about: 'A parameter of the cluster', ...oneParameter },
+  '/global-parameters': { about: 'Lists the global runtime parameters', GET: listGlobalParameters },
+  '/global-parameters/:name': {
+    about: '`GET` returns a global runtime parameter, `PUT` sets it, `DELETE` deletes it',
+    ...oneParameter,
+  },
 });

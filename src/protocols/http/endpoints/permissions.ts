@@ -101,15 +101,18 @@ const clearTopicPermissions = action('administrator', async (call: Call) => {
 
 const showTopicPermissions = action('administrator', (call: Call) => ok(topicPermissionsOf(call).map(permissionJson)));
 
-const somePermissions = { about: 'Permissions to configure, write and read', GET: listPermissions };
-const someTopicPermissions = { about: 'Topic permissions', GET: listTopicPermissions };
+const somePermissions = { about: 'Lists the permissions of users to configure, write and read', GET: listPermissions };
+const someTopicPermissions = {
+  about: 'Lists the topic permissions, which restrict routing keys on topic exchanges',
+  GET: listTopicPermissions,
+};
 
 export const PERMISSIONS = declared({
   '/permissions': somePermissions,
   '/users/:user/permissions': somePermissions,
   '/vhosts/:vhost/permissions': somePermissions,
   '/permissions/:vhost/:user': {
-    about: 'The permissions of a user in a virtual host',
+    about: '`GET` returns the permissions of a user in a virtual host, `PUT` sets them, `DELETE` removes them',
     GET: action('administrator', (call: Call) => ok(permissionJson(findPermission(call)))),
     PUT: setPermission,
     DELETE: clearPermission,
@@ -118,13 +121,14 @@ export const PERMISSIONS = declared({
   '/users/:user/topic-permissions': someTopicPermissions,
   '/vhosts/:vhost/topic-permissions': someTopicPermissions,
   '/topic-permissions/:vhost/:user': {
-    about: 'The topic permissions of a user in a virtual host',
+    about:
+      '`GET` lists the topic permissions of a user in a virtual host, `PUT` sets those for one exchange, `DELETE` removes all',
     GET: showTopicPermissions,
     PUT: setTopicPermission,
     DELETE: clearTopicPermissions,
   },
   '/topic-permissions/:vhost/:user/:exchange': {
-    about: 'The topic permissions of a user for one exchange',
+    about: 'Returns the topic permissions of a user for one exchange',
     GET: showTopicPermissions,
     DELETE: clearTopicPermissions,
   },

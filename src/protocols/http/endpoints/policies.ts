@@ -81,19 +81,21 @@ function policyEndpoints(component: PolicyComponent, writer: Tag) {
 
   return {
     preview: {
-      about: 'The queues that the policy would change, and the number of messages that would be deleted',
+      about:
+        'Previews a policy without applying it: the queues that it would change, and the number of messages that would be deleted',
       POST: preview,
     },
     removal: {
-      about: 'The same for the removal of the policy',
+      about:
+        'Previews the removal of a policy: the queues that would change, and the number of messages that would be deleted',
       GET: action(writer, async (call: Call) => {
         const { vhost, name } = find(call);
         return ok(previewJson(orRefuse(await call.management.policyPreviews.of({ vhost, component, name }))));
       }),
     },
-    all: { about: '[Policies](operate/policies.md)', GET: list },
+    all: { about: 'Lists the [policies](operate/policies.md)', GET: list },
     one: {
-      about: 'A policy; `PUT` creates or changes it, `DELETE` removes it',
+      about: '`GET` returns a policy, `PUT` creates or changes it, `DELETE` removes it',
       GET: action('management', (call: Call) => ok(policyJson(find(call)))),
       PUT: action(
         writer,
@@ -143,7 +145,7 @@ const ofOperators = policyEndpoints(OPERATOR_POLICY, 'administrator');
 export const POLICIES = declared({
   '/warren/policy-warnings': {
     about:
-      'The [warnings](operate/policies.md#warnings) for changes of several policies, each with its new `value` as JSON text, or none for a removal',
+      'Returns the [warnings](operate/policies.md#warnings) that changes of several policies would cause; each change has the new `value` as a JSON string, or none for a removal',
     POST: listWarnings,
   },
   '/warren/policies/:vhost/:name/preview': usual.preview,

@@ -281,15 +281,18 @@ const listBindingsOfQueue = action('management', async (call: Call) => {
   return answerBindings(call, queue === undefined ? [] : bindingRowsOfQueue(topology, queue));
 });
 
-const allQueues = { about: 'All queues, or those of a virtual host', GET: listQueues };
+const allQueues = { about: 'Lists all queues, or those of a virtual host', GET: listQueues };
 
 export const QUEUES = declared({
   '/queues': allQueues,
   '/queues/detailed': allQueues,
-  '/users/:user/queues': { about: 'The exclusive queues of the connections of a user', GET: listQueuesOfUser },
+  '/users/:user/queues': {
+    about: 'Lists the exclusive queues that the connections of a user own',
+    GET: listQueuesOfUser,
+  },
   '/queues/:vhost': allQueues,
   '/queues/:vhost/:queue': {
-    about: 'A queue, with its consumers; `PUT` declares it, `DELETE` deletes it and its messages',
+    about: '`GET` returns a queue, with its consumers, `PUT` declares it, `DELETE` deletes it and its messages',
     GET: showQueue,
     PUT: declareQueue,
     DELETE: deleteQueue,
@@ -300,16 +303,16 @@ export const QUEUES = declared({
   },
   '/warren/queues/:vhost/:queue/explanation': {
     about:
-      '[Why](operate/troubleshooting.md#a-consumer-gets-nothing) the messages of a queue wait, and why each consumer gets none',
+      'Explains [why](operate/troubleshooting.md#a-consumer-gets-nothing) the messages of a queue are not delivered, and why each idle consumer gets none',
     GET: explainQueue,
   },
   '/queues/:vhost/:queue/pause': {
-    about: 'Stops the [deliveries](use/queues.md#pause-a-queue) of a queue',
+    about: '[Pauses](use/queues.md#pause-a-queue) a queue: it accepts messages, but delivers none',
     PUT: pauseQueue(true),
   },
   '/queues/:vhost/:queue/resume': { about: 'Resumes the deliveries of a queue', PUT: pauseQueue(false) },
   '/queues/:vhost/:queue/relocate': {
-    about: 'Moves a queue to the [shard](operate/scaling.md#from-three-nodes-to-thirty) with the least work',
+    about: 'Moves a queue to the [shard](operate/scaling.md#from-three-nodes-to-thirty) with the lowest load',
     PUT: relocateQueue,
   },
   '/queues/:vhost/:queue/parts': {
@@ -318,23 +321,23 @@ export const QUEUES = declared({
   },
   '/queues/:vhost/:queue/rate': {
     about:
-      'Sets the maximum number of messages delivered per second; `DELETE` restores the [settings](use/queues.md#rate-limits)',
+      '`PUT` sets the [rate limit](use/queues.md#rate-limits) of a queue, in deliveries per second; `DELETE` returns to the limit from its arguments and policies',
     PUT: putRate,
     DELETE: deleteRate,
   },
   '/queues/:vhost/:queue/turns': {
     about:
-      "Sets the [groups'](use/groups.md#round-robin-between-groups) `concurrency` and `turns` of a queue; `DELETE` restores its settings",
+      '`PUT` sets the `concurrency` of the message groups of a queue, and their [order](use/groups.md#round-robin-between-groups) (`turns`); `DELETE` returns to the values from its arguments and policies',
     PUT: putTurns,
     DELETE: deleteTurns,
   },
-  '/queues/:vhost/:queue/bindings': { about: 'The bindings of a queue', GET: listBindingsOfQueue },
+  '/queues/:vhost/:queue/bindings': { about: 'Lists the bindings of a queue', GET: listBindingsOfQueue },
   '/queues/:vhost/:queue/actions': {
     about: 'Has no effect, because replicas are always synchronized',
     POST: actOnQueue,
   },
   '/queues/:vhost/:queue/get': {
-    about: 'Gets messages from a queue; `ackmode` says whether they return to it',
+    about: 'Gets messages from a queue; `ackmode` says whether they are requeued or removed',
     POST: GET_MESSAGES,
   },
 });

@@ -25,12 +25,12 @@ const setCanaryShare = action(
 export const RELEASES = declared({
   '/warren/queues/:vhost/:queue/releases': {
     about:
-      'The [releases](use/deploying-workers.md#jobs-that-need-the-new-release) of the workers of a queue, and the messages that wait for each',
+      'Lists the [versions](use/deploying-workers.md#jobs-that-need-the-new-release) (releases) of the workers of a queue, and the number of messages that wait for each',
     GET: listReleases,
   },
   '/warren/queues/:vhost/:queue/releases/:release': {
     about:
-      'Gives this release all messages that it can take, or none; `DELETE` delivers those that need it to all workers',
+      '`PUT` ends the canary phase of a worker version: with `messages: all` it gets its full share, and with `none` no messages; `DELETE` lets all workers take the messages that need this version',
     PUT: setCanaryShare,
     DELETE: forgetRelease,
   },

@@ -64,18 +64,23 @@ const shrink = action('administrator', async (call: Call): Promise<HttpResponse>
 
 /** Requests of RabbitMQ's tools for the replicas of quorum queues. */
 export const REPLICAS = declared({
-  '/queues/quorum/:vhost/:queue/status': { about: 'The nodes with replicas of a queue', GET: showReplicas },
+  '/queues/quorum/:vhost/:queue/status': { about: 'Lists the nodes with replicas of a queue', GET: showReplicas },
   '/queues/quorum/:vhost/:queue/replicas/add': {
-    about: 'Succeeds if this node has a replica of the queue',
+    about:
+      'Changes nothing, because the cluster places replicas itself; succeeds if the given node already has a replica of the queue',
     POST: changeReplica(true),
   },
   '/queues/quorum/:vhost/:queue/replicas/delete': {
-    about: 'Succeeds if this node has no replica of the queue',
+    about:
+      'Changes nothing, because the cluster places replicas itself; succeeds if the given node has no replica of the queue',
     DELETE: changeReplica(false),
   },
   '/queues/quorum/replicas/on/:node/grow': {
     about: 'Has no effect, because new nodes get replicas without a request',
     POST: grow,
   },
-  '/queues/quorum/replicas/on/:node/shrink': { about: 'Succeeds if this node has no replicas', DELETE: shrink },
+  '/queues/quorum/replicas/on/:node/shrink': {
+    about: 'Changes nothing, because the cluster places replicas itself; succeeds if the given node has no replicas',
+    DELETE: shrink,
+  },
 });

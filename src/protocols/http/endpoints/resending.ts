@@ -173,12 +173,13 @@ const resendKept = {
 export const RESENDING = declared({
   '/warren/queues/:vhost/:queue/messages/:position/resend': {
     about:
-      'A message as it was first published; `POST` publishes it with changes, and with `remove` deletes the old one',
+      '`GET` returns a message as it was first published; `POST` publishes an edited copy, and with `remove` deletes the original',
     GET: action('management', async (call: Call) => ok(await draftOf(call, readableQueue(call)))),
     POST: resend,
   },
   '/warren/queues/:vhost/:queue/history/:position/resend': {
-    about: 'A past message as it was first published; `POST` publishes it with changes',
+    about:
+      '`GET` returns a message from the history of a queue as it was first published; `POST` publishes an edited copy',
     GET: action('management', async (call: Call) => ok(await draftOf(call, keptStream(call)))),
     POST: resendKept,
   },

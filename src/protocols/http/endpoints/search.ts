@@ -66,7 +66,7 @@ function foundJson({ stage, queue, row }: FoundMessage, truncate: number) {
 
 const searchAll = {
   about:
-    '[Searches all messages](use/dead-letters.md#search-everywhere) that the caller can see, for about half a second',
+    '[Searches the messages of all queues](use/dead-letters.md#search-everywhere) that the user may see; each request searches for about half a second, and returns `next` to continue',
   POST: search,
 };
 

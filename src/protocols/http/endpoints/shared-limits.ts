@@ -22,13 +22,18 @@ const list = action('management', async (call: Call) =>
 
 const nameInVhostOf = (call: Call): NameInVhost => ({ vhost: vhostOf(call), name: call.path.name! });
 
-const all = { about: '[Shared limits](use/queues.md#shared-limits), with their queues and what these use', GET: list };
+const all = {
+  about:
+    'Lists the [rate and concurrency limits](use/queues.md#shared-limits) that several queues share, and how much of them each queue uses',
+  GET: list,
+};
 
 export const SHARED_LIMITS = declared({
   '/warren/shared-limits': all,
   '/warren/shared-limits/:vhost': all,
   '/warren/shared-limits/:vhost/:name': {
-    about: 'Sets a shared limit, with `per_second`, `at_once` or both, or deletes it',
+    about:
+      '`PUT` sets a limit that several queues share, with `per_second` (rate), `at_once` (concurrency) or both; `DELETE` deletes it',
     PUT: action(
       'policymaker',
       async call => {

@@ -104,13 +104,13 @@ const secret = action(
 
 const resume = changeWork('shovels', 'resume');
 
-const allShovels = { about: '[Shovels](operate/shovels.md) and their states', GET: listShovels };
+const allShovels = { about: 'Lists the [shovels](operate/shovels.md) and their states', GET: listShovels };
 
 export const SHOVELS = declared({
   '/shovels': allShovels,
   '/shovels/:vhost': allShovels,
   '/shovels/vhost/:vhost/:name': {
-    about: 'A shovel; `DELETE` deletes it',
+    about: '`GET` returns a shovel, `DELETE` deletes it',
     GET: oneShovel,
     DELETE: changeWork('shovels', 'delete'),
   },
@@ -122,7 +122,7 @@ export const SHOVELS = declared({
   '/shovels/vhost/:vhost/:name/resume': { about: 'Resumes a shovel', PUT: resume },
   '/warren/shovels/:vhost/:name/secret': {
     about:
-      'The secret for the [signatures](use/webhooks.md) of a shovel, or of the customer with this `key` or `endpoint`',
+      'Returns the secret with which a webhook shovel [signs](use/webhooks.md) its requests; with `key` or `endpoint`, the secret for that receiver',
     POST: secret,
   },
 });

@@ -55,7 +55,7 @@ const listOf = <Row extends { readonly stream: string }>(rowsOf: (connection: Co
   });
 
 const connections = {
-  about: 'The connections with the stream protocol',
+  about: 'Lists the connections that use the stream protocol of RabbitMQ',
   GET: action('management', async (call: Call) =>
     answerList(call, {
       items: await connectionsOf(call),
@@ -65,14 +65,17 @@ const connections = {
     }),
   ),
 };
-const publishers = { about: 'The publishers with the stream protocol', GET: listOf(publishersOf) };
-const consumers = { about: 'The subscriptions with the stream protocol', GET: listOf(consumersOf) };
+const publishers = {
+  about: 'Lists the publishers that use the stream protocol of RabbitMQ',
+  GET: listOf(publishersOf),
+};
+const consumers = { about: 'Lists the consumers that use the stream protocol of RabbitMQ', GET: listOf(consumersOf) };
 
 export const STREAM_CLIENTS = declared({
   '/stream/connections': connections,
   '/stream/connections/:vhost': connections,
   '/stream/connections/:vhost/:connection': {
-    about: 'A connection with the stream protocol',
+    about: '`GET` returns a connection that uses the stream protocol of RabbitMQ, `DELETE` closes it',
     GET: action('management', async (call: Call) => ok(connectionJson(call, (await connectionsOf(call))[0]!))),
   },
   '/stream/publishers': publishers,

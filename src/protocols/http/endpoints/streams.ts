@@ -35,15 +35,16 @@ const listOffsets = action('management', async (call: Call) => {
 export const STREAMS = declared({
   '/stream/super-streams/:vhost/:name': {
     about:
-      'Creates a [super stream](reference/stream-protocol.md#super-streams), with a number of partitions or with binding keys between commas',
+      'Creates a [super stream](reference/stream-protocol.md#super-streams), from a number of partitions or a comma-separated list of binding keys',
     PUT: declareSuperStream,
   },
   '/warren/queues/:vhost/:queue/offsets': {
-    about: 'The [stored offsets](reference/stream-protocol.md#stored-offsets) of a stream, the lowest first',
+    about:
+      'Lists the [offsets](reference/stream-protocol.md#stored-offsets) that consumers have stored in a stream queue, the lowest first',
     GET: listOffsets,
   },
   '/warren/queues/:vhost/:queue/offsets/:name': {
-    about: 'Deletes a stored offset, if it exists',
+    about: 'Deletes the offset that a consumer has stored under this name, if it exists',
     DELETE: action('management', (call: Call) => orderQueue(call, order('deleteOffset', call.path.name!))),
   },
 });

@@ -168,31 +168,32 @@ const stop = action('management', async (call: Call) => {
 
 export const TASKS = declared({
   '/queues/:vhost/:queue/redrive': {
-    about: '[Sends failed messages back](use/dead-letters.md#redrive) in a bulk operation',
+    about:
+      'Starts a bulk operation that [sends dead letters back](use/dead-letters.md#redrive) to their original queues',
     POST: redrive,
   },
   '/warren/queues/:vhost/:queue/move': {
-    about: 'Moves messages to another queue unchanged in a bulk operation',
+    about: 'Starts a bulk operation that moves messages unchanged to another queue',
     POST: move,
   },
   '/warren/queues/:vhost/:queue/delete-messages': {
-    about: 'Deletes matching messages, or those at `positions`, in a bulk operation',
+    about: 'Starts a bulk operation that deletes the messages that match a filter, or those at `positions`',
     POST: remove,
   },
   '/warren/delete-queues/:vhost': {
-    about: 'Deletes up to 5,000 queues in a bulk operation',
+    about: 'Starts a bulk operation that deletes up to 5,000 queues',
     POST: clear('delete-queues', 'configure'),
   },
   '/warren/purge-queues/:vhost': {
-    about: 'Purges up to 5,000 queues in a bulk operation',
+    about: 'Starts a bulk operation that purges up to 5,000 queues',
     POST: clear('purge-queues', 'read'),
   },
   '/warren/jobs': {
-    about: '[Bulk operations](use/dead-letters.md#bulk-operations) and their progress',
+    about: 'Lists the [bulk operations](use/dead-letters.md#bulk-operations), such as redrives, and their progress',
     GET: listJobs,
   },
   '/warren/jobs/:id': {
-    about: 'A bulk operation; `DELETE` stops it, or removes it if it has ended',
+    about: '`GET` returns a bulk operation; `DELETE` stops it, or removes it from the list if it has ended',
     GET: action('management', async (call: Call) => ok(shownTask(call, await findTask(call)))),
     DELETE: stop,
   },

@@ -151,24 +151,25 @@ const explainLogin = action(
 );
 
 export const USERS = declared({
-  '/users': { about: 'All users', GET: listUsers },
+  '/users': { about: 'Lists all users', GET: listUsers },
   '/users/without-permissions': {
-    about: 'Users without permissions in any virtual host',
+    about: 'Lists the users that have no permissions in any virtual host',
     GET: listUsersWithoutPermissions,
   },
   '/users/bulk-delete': { about: 'Deletes several users', POST: deleteUsers },
   '/auth/hash_password/:password': {
-    about: 'The hash of a password',
+    about: 'Returns a salted hash of a password, for the field `password_hash` of a user',
     GET: action('administrator', ({ management, path }: Call) =>
       ok({ ok: management.administration.hashOf(path.password!) }),
     ),
   },
   '/warren/users/:user/explain': {
-    about: 'Each step of a login, and the permissions of the user; without `password`, it is not checked',
+    about:
+      'Tests a login, and returns the result of each step and the permissions of the user; without `password`, the password is not checked',
     POST: explainLogin,
   },
   '/users/:user': {
-    about: 'A user; `PUT` creates or changes it, `DELETE` deletes it',
+    about: '`GET` returns a user, `PUT` creates or changes it, `DELETE` deletes it',
     GET: action('administrator', (call: Call) => ok(userJson(findUser(call)))),
     PUT: putUser,
     DELETE: deleteUser,

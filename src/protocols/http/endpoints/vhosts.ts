@@ -119,9 +119,9 @@ const protect = (isOn: boolean) =>
   });
 
 export const VHOSTS = declared({
-  '/vhosts': { about: 'The virtual hosts that the caller can see', GET: listVhosts },
+  '/vhosts': { about: 'Lists the virtual hosts that the caller can see', GET: listVhosts },
   '/vhosts/:vhost': {
-    about: 'A virtual host; `PUT` creates or changes it, `DELETE` deletes it with all that it contains',
+    about: '`GET` returns a virtual host, `PUT` creates or changes it, `DELETE` deletes it with all its contents',
     GET: showVhost,
     PUT: putVhost,
     DELETE: deleteVhost,

@@ -43,7 +43,7 @@ const workflow = action('management', async (call: Call) => {
 
 export const WORKFLOWS = declared({
   '/warren/messages/:vhost/:id/workflow': {
-    about: 'All jobs of the [workflow](use/workflows.md) that has this job, as a tree',
+    about: 'Returns the [workflow](use/workflows.md) that a job belongs to, as a tree of jobs',
     GET: workflow,
   },
 });

@@ -7,7 +7,10 @@ import { action, NO_CONTENT } from '../../../../src/protocols/http/requests/endp
 import { fields, flag, optional, text, whole } from '../../../../src/protocols/http/requests/fields.ts';
 import { httpContract } from '../../../harness/clients/http-contract.ts';
 
-const responses = { '2XX': { description: 'Success' }, default: { description: 'The reason is in `reason`' } };
+const responses = {
+  '2XX': { description: 'Success' },
+  default: { description: 'An error, which the field `reason` of the body describes' },
+};
 
 it('describes the parameters, the tag and the fields of a request', () => {
   const body = fields({ name: text, count: whole(1, 9), force: optional(flag) });
@@ -27,7 +30,7 @@ it('describes the parameters, the tag and the fields of a request', () => {
       get: { summary: 'Moves queues', security: [], responses },
       put: {
         summary: 'Moves queues',
-        description: 'Needs the tag `monitoring`.',
+        description: 'The user needs the tag `monitoring`.',
         requestBody: {
           content: {
             'application/json': {
