@@ -148,6 +148,17 @@ export type GroupRow = OfConsumer & {
   readonly connection?: string;
 };
 
+/** The answer to the renewal of leases. */
+export type LeasedDeliveries = {
+  /** The deliveries of the request that have no outcome, and are held by a lease. */
+  readonly leased: readonly {
+    /** The header `x-receipt` of the delivery. */
+    readonly receipt: string;
+    /** The acknowledgement timeout of the queue in milliseconds, which the worker must now enforce itself; 0 is unlimited. */
+    readonly timeout_ms: number;
+  }[];
+};
+
 /** A lease, by which a worker keeps its running jobs after it has lost its connection. */
 export type LeaseRow = {
   /** The id of the lease. */

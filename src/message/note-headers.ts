@@ -32,7 +32,8 @@ export function withNotes(block: Uint8Array, { progress, annotations }: NoteBloc
 export const withProbeMark = (block: Uint8Array): Uint8Array =>
   withHeaders(block, new Map([[PROBE_MARK, { type: 'boolean', value: true }]]));
 
-function withHeaders(block: Uint8Array, added: FieldTable): Uint8Array {
+/** The message block with further headers, or unchanged if that makes them too large. */
+export function withHeaders(block: Uint8Array, added: FieldTable): Uint8Array {
   const { exchange, routingKey, properties: encoded, body } = decodeMessageBlock(block);
   const properties = decodeProperties(encoded) ?? {};
   const changed = encodeProperties({ ...properties, headers: new Map([...(properties.headers ?? []), ...added]) });

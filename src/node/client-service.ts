@@ -135,6 +135,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
     openSession: (vhost, by) => service.openOperatorSession(vhost, by),
     nextTurn,
     clusterName: config.clusterName,
+    consumerTimeoutMs: config.consumerTimeoutMs,
     version: serverInfo.version,
   });
   return { service, management };

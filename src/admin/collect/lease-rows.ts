@@ -11,7 +11,7 @@ const LEASES_MAX = 500;
 
 /** Lists the leases of a queue. They share one page of messages, of which the ids are read. */
 export async function leaseRows(leader: ShardLeaderRole, { queue, id }: Received<'leases'>): Promise<LeaseRow[]> {
-  const all = leader.machine.browser.leases(queue).filter(lease => id === undefined || lease.id === id);
+  const all = leader.machine.browser.leases(queue, id);
   const leases = all.slice(0, LEASES_MAX);
   const share = Math.ceil(PAGE_MAX.countMax / leases.length);
   const shown = leases.map(lease => ({ ...lease, bodies: firstOf(lease.bodies, share) }));

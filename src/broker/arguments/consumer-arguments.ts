@@ -13,6 +13,7 @@ import { checkOffset, STREAM_OFFSET } from './stream-offset.ts';
 const FILTER = 'x-stream-filter';
 const MATCH_UNFILTERED = 'x-stream-match-unfiltered';
 const WORKER_RELEASE = 'x-release';
+const LEASE = 'x-lease';
 
 /** All arguments of consumers, in RabbitMQ's order, because it reports the first fault (rabbit_amqqueue:consume_args). */
 export const CONSUMER_ARGUMENTS: readonly Argument[] = [
@@ -77,6 +78,16 @@ export const CONSUMER_ARGUMENTS: readonly Argument[] = [
     queues: 'effective',
     streams: 'ignored',
   },
+  {
+    name: LEASE,
+    meaning:
+      'AMQP 0-9-1: deliveries have the header `x-receipt`, and outlast the connection while the worker renews them.',
+    more: 'reference/leases.md#amqp-consumers',
+    value: BOOLEAN,
+    queues: 'effective',
+    streams: 'ignored',
+    unchecked: 'all',
+  },
 ];
 
 /** Checks the arguments of a consumer of a queue with `queueArguments`. Arguments that RabbitMQ does not know are ignored. */
@@ -96,6 +107,11 @@ export function consumerPriority(consumerArguments: FieldTable): number {
   const field = consumerArguments.get('x-priority');
   if (field === undefined || !INTEGERS.has(field.type) || !('value' in field)) return 0;
   return Number(field.value);
+}
+
+export function asksForLease(consumerArguments: FieldTable): boolean {
+  const field = consumerArguments.get(LEASE);
+  return field?.type === 'boolean' && field.value;
 }
 
 /** The filter of a consumer of a stream. As in RabbitMQ, values of other types are ignored. */

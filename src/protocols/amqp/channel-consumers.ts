@@ -1,4 +1,4 @@
-import { consumerFilter } from '../../broker/arguments/consumer-arguments.ts';
+import { asksForLease, consumerFilter } from '../../broker/arguments/consumer-arguments.ts';
 import {
   type ConsumerHandle,
   type Delivery,
@@ -10,6 +10,8 @@ import {
 } from '../../broker/port/broker.ts';
 import { REPLY_QUEUE } from '../../broker/port/names.ts';
 import { assert } from '../../lib/assert.ts';
+import { withHeaders } from '../../message/note-headers.ts';
+import { RECEIPT_HEADER, Receipts } from '../../message/receipt.ts';
 import type { StreamFilter } from '../../message/stream-filter.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
 import { NEUTRAL } from './announced-reasons.ts';
@@ -28,6 +30,8 @@ interface ChannelConsumer {
   readonly isAutoAck: boolean;
   readonly deliverHead: Uint8Array;
   readonly filter: StreamFilter | undefined;
+  /** Undefined unless the client has asked for a lease. */
+  readonly receipts: Receipts | undefined;
   /** Whether basic.consume-ok has not been sent yet. */
   owesConsumeOk: boolean;
   /** Whether the log has a line about a message that does not fit into the client's frames. */
@@ -89,14 +93,15 @@ export class ChannelConsumers {
       this.#context.scheduleConfirms();
       return;
     }
-    const frameBytes = this.#context.writer.frameBytesMissing(delivery);
+    const sent = consumer.receipts === undefined ? delivery : withReceipt(delivery, consumer.receipts);
+    const frameBytes = this.#context.writer.frameBytesMissing(sent);
     if (frameBytes !== undefined) {
       this.#refuse(consumer, delivery, frameBytes);
       return;
     }
     if (consumer.owesConsumeOk) this.#writeConsumeOk(consumer);
     const tag = consumer.isAutoAck ? this.#ledger.skip() : this.#ledger.add(consumer.handle, delivery.number);
-    this.#context.writer.deliver(consumer.deliverHead, tag, delivery);
+    this.#context.writer.deliver(consumer.deliverHead, tag, sent);
   }
 
   #refuse(consumer: ChannelConsumer, delivery: Delivery, frameBytes: number): void {
@@ -161,6 +166,7 @@ export class ChannelConsumers {
       exclusive: method.exclusive,
       arguments: method.arguments,
       window: undefined,
+      ...(consumer.receipts && { leaseKey: consumer.receipts.key, renewsByHttp: true }),
     });
     this.#context.wait(answer, result => {
       if (!result.ok) {
@@ -188,6 +194,7 @@ export class ChannelConsumers {
 
   #add(method: MethodOf<'basic.consume'>, queue: string): ChannelConsumer {
     const tag = method.consumerTag === '' ? `amq.ctag-${this.#context.generateName()}` : method.consumerTag;
+    const wantsLease = !method.noAck && asksForLease(method.arguments);
     const consumer: ChannelConsumer = {
       tag,
       queue,
@@ -195,6 +202,7 @@ export class ChannelConsumers {
       isAutoAck: method.noAck,
       deliverHead: deliverHead(this.#context.number, tag),
       filter: consumerFilter(method.arguments),
+      receipts: wantsLease ? new Receipts(this.#context.receiptHolder, queue, this.#context.generateName()) : undefined,
       owesConsumeOk: !method.noWait,
       hasRefused: false,
     };
@@ -352,4 +360,11 @@ export class ChannelConsumers {
     assert(this.#nextHandle < GONE_CONSUMER, 'consumer handles of a channel are used up');
     return this.#nextHandle++;
   }
+}
+
+/** Without a lease the header is empty, because the publisher may have copied that of another delivery. */
+function withReceipt(delivery: Delivery, receipts: Receipts): Delivery {
+  const value = delivery.receipt ? receipts.textOf(delivery.receipt) : '';
+  const content = withHeaders(delivery.content, new Map([[RECEIPT_HEADER, { type: 'string', value }]]));
+  return { ...delivery, content };
 }

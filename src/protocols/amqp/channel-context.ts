@@ -1,4 +1,5 @@
 import type { BrokerConnection, BrokerSession, HeldDelivery } from '../../broker/port/broker.ts';
+import type { ReceiptHolder } from '../../message/receipt.ts';
 import type { AmqpError } from './amqp-error.ts';
 import type { AnnouncedReasons } from './announced-reasons.ts';
 import type { ChannelTransaction, TransactionMemory } from './channel-transaction.ts';
@@ -20,6 +21,7 @@ export interface ConnectionFacts {
   readonly wantsCancelNotify: boolean;
   readonly transactionMemory: TransactionMemory;
   readonly contentMemory: ContentMemory;
+  readonly receiptHolder: ReceiptHolder;
   /** Returns 22 random characters. */
   generateName(): string;
 }

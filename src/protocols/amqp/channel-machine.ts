@@ -8,6 +8,7 @@ import type {
   SessionListener,
 } from '../../broker/port/broker.ts';
 import { readU32, readU64, SHORTSTR_BYTES_MAX } from '../../message/primitives.ts';
+import type { ReceiptHolder } from '../../message/receipt.ts';
 import { shortened } from '../../message/text.ts';
 import {
   type AmqpError,
@@ -205,6 +206,10 @@ export class AmqpChannel implements ChannelContext, SessionListener {
 
   queueNamed(name: string): string | undefined {
     return this.#topology.queueNamed(name);
+  }
+
+  get receiptHolder(): ReceiptHolder {
+    return this.#owner.receiptHolder;
   }
 
   generateName(): string {

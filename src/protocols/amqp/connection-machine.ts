@@ -3,12 +3,15 @@ import type {
   BrokerConnection,
   ClientEnd,
   ConnectionListener,
+  Dismissal,
   HoldReason,
   Result,
 } from '../../broker/port/broker.ts';
 import { assert } from '../../lib/assert.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
+import { CLOSED_LEASE_MS, LEASE_MS } from '../../message/job-lease.ts';
 import { readU32, SHORTSTR_BYTES_MAX } from '../../message/primitives.ts';
+import type { ReceiptHolder } from '../../message/receipt.ts';
 import { shortened } from '../../message/text.ts';
 import { type AmqpError, amqpError, clientEnd, isAmqpError, replyCode, replyText } from './amqp-error.ts';
 import type { Waiter } from './channel-context.ts';
@@ -76,6 +79,7 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
   readonly #handshake: ConnectionHandshake;
   #state: State = 'handshake';
   #connection: BrokerConnection | undefined;
+  #vhost = '';
   readonly #channels = new ChannelTable();
   /** Whether a frame was refused because publishes are held. */
   #isHeld = false;
@@ -100,7 +104,10 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
           host.inputMayGoOn();
         }),
       tuned: tuning => host.tuned(tuning),
-      enter: request => host.wait(this.#broker.connect(request, this), result => this.#connected(result)),
+      enter: request => {
+        this.#vhost = request.vhost;
+        host.wait(this.#broker.connect(request, this), result => this.#connected(result));
+      },
       fail: (error, method) => this.#failIn(method, error),
       report: error => this.#report(error),
       turnAway: error => {
@@ -112,6 +119,10 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
 
   get user(): string {
     return this.#handshake.identity.name;
+  }
+
+  get receiptHolder(): ReceiptHolder {
+    return { clusterId: this.#broker.serverInfo.clusterId, vhost: this.#vhost, user: this.user };
   }
 
   /** The connection to the broker. It exists only while this connection is running. */
@@ -198,16 +209,17 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
   }
 
   closed(): void {
-    this.lost();
+    this.lost(LEASE_MS);
     this.#host.reset();
   }
 
   /** Called when the node stops. */
   stopped(reason: string): void {
-    this.dismissed(`broker forced connection closure with reason '${reason}'`);
+    this.dismissed(`broker forced connection closure with reason '${reason}'`, 'stopping');
   }
 
-  dismissed(text: string): void {
+  dismissed(text: string, why: Dismissal): void {
+    if (why === 'stopping' || why === 'expired') this.#channels.startLeases(LEASE_MS);
     const error = amqpError('connection-forced', text);
     if (this.#state === 'handshake' && this.#handshake.postpone(error)) {
       this.#host.closing();
@@ -216,8 +228,9 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
   }
 
   /** Called after a timeout, a missing heartbeat or the end of the socket. Writes nothing more. */
-  lost(): void {
+  lost(leaseMs = CLOSED_LEASE_MS): void {
     if (this.#state === 'ended') return;
+    this.#channels.startLeases(leaseMs);
     this.#state = 'ended';
     this.#leaveBroker();
   }
@@ -523,6 +536,12 @@ class ChannelTable {
   /** Processes the waiting frames after publishes were held. */
   resume(): void {
     for (const channel of this.#channels) channel?.resume();
+  }
+
+  /** Called before an end of the connection that the client has not chosen (R41). */
+  startLeases(forMs: number): void {
+    this.endOfInput();
+    for (const channel of this.#channels) channel?.session.startLeases(forMs);
   }
 
   /** Called when the connection has ended. */

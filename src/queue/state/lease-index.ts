@@ -1,5 +1,6 @@
+import { leaseIdOf } from '../../message/job-lease.ts';
 import { TimeHeap } from '../pages/time-heap.ts';
-import { leaseIdOf, type QueueConsumer } from './consumers.ts';
+import type { QueueConsumer } from './consumers.ts';
 
 /**
  * The consumers of a queue that have a key for a lease, so that a renewal looks at no other consumer. Checkpoints do not contain it, because

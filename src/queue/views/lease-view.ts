@@ -1,5 +1,6 @@
+import { leaseIdOf } from '../../message/job-lease.ts';
 import type { BodyReference } from '../commands/effects.ts';
-import { leaseIdOf, type QueueConsumer } from '../state/consumers.ts';
+import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { bodyAt, type ShardState } from '../state/shard-state.ts';
 
@@ -17,8 +18,9 @@ export interface LeaseView {
   readonly bodies: Iterable<BodyReference>;
 }
 
-export function* leaseViews(state: ShardState, queue: QueueState): Generator<LeaseView> {
-  for (const consumer of queue.consumers?.values() ?? []) {
+/** With an id, no other consumer is looked at, because each busy worker may ask for its own. */
+export function* leaseViews(state: ShardState, queue: QueueState, id?: number): Generator<LeaseView> {
+  for (const consumer of (id === undefined ? queue.consumers?.values() : queue.leases?.withId(id)) ?? []) {
     const { lease, worker, unsettled } = consumer;
     if (lease === undefined || !consumer.isLeased) continue;
     const { isReleased, untilMs } = lease;

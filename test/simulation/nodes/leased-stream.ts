@@ -101,7 +101,7 @@ export class LeasedStream {
     this.brokeMs = this.#cluster.world.nowMs;
     this.sureUntilMs = this.brokeMs + (leaseMs === LEASE_MS ? SURE_AFTER_RENEWAL_MS : SURE_AFTER_BREAK_MS);
     this.#atNode(({ session, connection }) => {
-      session.startLease(1, leaseMs);
+      session.startLeases(leaseMs);
       void connection.close();
     }, noticedMs);
   }

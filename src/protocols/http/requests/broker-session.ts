@@ -4,6 +4,12 @@ import { NO_EVENTS } from '../../../broker/port/no-events.ts';
 import type { Call } from './endpoint.ts';
 import { refusalOf } from './refusal.ts';
 
+interface SessionUse {
+  readonly publishing?: Pick<SessionListener, 'confirmed' | 'rejected' | 'queuesGone'>;
+  /** See `ConnectRequest`. */
+  readonly isRenewal?: boolean;
+}
+
 /**
  * Runs a callback on a broker session in a vhost, with the caller's permissions. The session ends with the callback.
  */
@@ -11,11 +17,11 @@ export async function inSession<Value>(
   { broker, caller }: Call,
   vhost: string,
   run: (session: BrokerSession, connection: BrokerConnection) => Promise<Value>,
-  publishing?: Pick<SessionListener, 'confirmed' | 'rejected' | 'queuesGone'>,
+  { publishing, isRenewal = false }: SessionUse = {},
 ): Promise<Value> {
   const { identity, peerAddress, protocol } = caller;
   const who = { identity, peerAddress, protocol, clientName: undefined };
-  const request = { ...who, vhost, hasOneSession: true, notesRefusals: true };
+  const request = { ...who, vhost, hasOneSession: true, notesRefusals: true, isRenewal };
   const connection = orRefuse(await broker.connect(request, NO_EVENTS));
   try {
     return await run(connection.openSession({ ...NO_EVENTS, ...publishing }), connection);

@@ -1,0 +1,185 @@
+import { type ConsumeMessage, connect } from 'amqplib';
+import { afterAll, beforeAll, it, type TestContext } from 'vitest';
+import type { LeasedDeliveries, LeaseRow } from '../../src/http-api/queues.ts';
+import { startCutProxy } from '../harness/clients/cut-proxy.ts';
+import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { eventually, nowMs } from '../harness/waiting.ts';
+
+let cluster: RunningCluster;
+
+beforeAll(async () => {
+  cluster = await RunningCluster.shared();
+});
+afterAll(() => cluster?.stop());
+
+const http = (user = 'guest') => new HttpTestClient(cluster.ports[2]!.management!, `${user}:${user}`);
+const post = (body: object, user?: string, vhost = '%2F') =>
+  http(user).ask('POST', `/api/warren/leases/${vhost}`, body);
+const leasesOf = (queue: string) => http().get<LeaseRow[]>(`/api/warren/queues/%2F/${queue}/leases`);
+const stateOf = async (id: string) =>
+  (await http().get<{ states: object[] }>(`/api/warren/messages/%2F/${id}`)).states[0];
+
+async function leased(deliveries: readonly object[], ask = false): Promise<string[]> {
+  const { status, json } = await post({ deliveries, ask });
+  if (status !== 200) throw new Error(JSON.stringify(json));
+  return (json as LeasedDeliveries).leased.map(({ receipt }) => receipt);
+}
+
+/** A worker behind a proxy holds all jobs of a new queue. Their ids are the queue's name with a number. */
+async function holding({ onTestFinished }: TestContext, queue: string, count: number, settings = {}, options = {}) {
+  const other = await (await cluster.connect('guest')).createConfirmChannel();
+  await other.assertQueue(queue, { arguments: { 'x-track': '1h', ...settings } });
+  for (let i = 0; i < count; i++)
+    other.sendToQueue(queue, Buffer.from('job'), { messageId: `${queue}-${i}`, headers: { 'x-receipt': 'copied' } });
+  await other.waitForConfirms();
+  const proxy = await startCutProxy(cluster.ports[1]!.amqp);
+  onTestFinished(proxy.close);
+  const connection = await connect(`amqp://${proxy.address}`, { clientProperties: { connection_name: 'mailer' } });
+  const channel = await connection.on('error', () => {}).createChannel();
+  const held: ConsumeMessage[] = [];
+  const { consumerTag } = await channel.consume(queue, message => message && held.push(message), {
+    arguments: { 'x-lease': true },
+    ...options,
+  });
+  await eventually('the deliveries', () => held.length === count);
+  const receipts = held.map(({ properties }) => properties.headers!['x-receipt'] as string);
+  const cut = async () => {
+    proxy.cut();
+    await eventually('the lease', async () => (await leasesOf(queue)).length === 1);
+  };
+  const ready = async () => (await other.checkQueue(queue)).messageCount;
+  return { proxy, connection, channel, consumerTag, held, receipts, cut, ready, other };
+}
+
+it.concurrent('settles the deliveries of a lost connection at another node, with each outcome', async context => {
+  const { expect } = context;
+  const { channel, held, receipts, cut, ready, other } = await holding(context, 'mails', 8, {
+    'x-consumer-timeout': 90_000,
+  });
+  const [acked, runs, done, failed, requeued, released, _forgotten, neutral] = receipts;
+  channel.ack(held[0]!);
+  await expect.poll(() => stateOf('mails-0')).toMatchObject({ state: 'done' });
+  await cut();
+  expect(await leasesOf('mails')).toMatchObject([{ worker: 'mailer', messages: 7 }]);
+  const deliveries = [
+    { receipt: acked, outcome: 'requeue' },
+    { receipt: runs },
+    { receipt: done, outcome: 'ack', result: btoa('"sent"') },
+    { receipt: failed, outcome: 'reject', reason: 'no such address' },
+    { receipt: requeued, outcome: 'requeue', progress: 'half' },
+    { receipt: released, outcome: 'release' },
+    { receipt: neutral, outcome: 'neutral' },
+  ];
+  for (const _repeat of [1, 2])
+    expect((await post({ deliveries })).json).toEqual({ leased: [{ receipt: runs, timeout_ms: 90_000 }] });
+  expect([await ready(), await leasesOf('mails')]).toMatchObject([3, [{ job_ids: ['mails-1'] }]]);
+  expect(await Promise.all([2, 3, 7].map(i => stateOf(`mails-${i}`)))).toMatchObject([
+    { state: 'done' },
+    { state: 'failed', reason: 'no such address', worker: 'mailer' },
+    { state: 'done' },
+  ]);
+  expect((await http().ask('GET', '/api/warren/results/%2F/mails/mails-2')).json).toMatchObject({
+    results: [{ content_type: 'application/json' }],
+  });
+  await leased([{ receipt: runs, outcome: 'ack' }]);
+  expect([await leasesOf('mails'), await leased([{ receipt: runs }]), await ready()]).toEqual([[], [], 3]);
+  expect(await other.get('mails')).toMatchObject({ properties: { headers: { 'x-progress': 'half' } } });
+});
+
+it.concurrent('changes nothing when a worker asks, and tells it when its lease has begun', async context => {
+  const { receipts, cut, other } = await holding(context, 'asked', 2);
+  const some = [{ receipt: receipts[0] }];
+  context.expect(await leased(some, true)).toEqual([]);
+  context.expect(await other.checkQueue('asked')).toMatchObject({ consumerCount: 1, messageCount: 0 });
+  await cut();
+  context.expect(await leased(some, true)).toEqual([receipts[0]]);
+  context.expect(await leasesOf('asked')).toMatchObject([{ messages: 2 }]);
+});
+
+it.concurrent('keeps the deliveries of a cancelled consumer, and of one whose node has noticed nothing', async context => {
+  const cancelled = await holding(context, 'cancelled', 1);
+  await cancelled.channel.cancel(cancelled.consumerTag);
+  await cancelled.cut();
+  const { proxy, receipts } = await holding(context, 'unnoticed', 1);
+  proxy.freeze(true);
+  const all = [...cancelled.receipts, ...receipts];
+  context.expect(await leased(all.map(receipt => ({ receipt })))).toEqual(all);
+});
+
+it.concurrent('ends the short lease of a dead worker, and counts the attempt', async context => {
+  const { proxy } = await holding(context, 'poison', 1, { 'x-delivery-limit': 0 });
+  const cutMs = nowMs();
+  proxy.cut();
+  await context.expect.poll(() => stateOf('poison-0'), { timeout: 20_000 }).toMatchObject({ state: 'failed' });
+  context.expect(nowMs() - cutMs).toBeGreaterThan(4_000);
+});
+
+it.concurrent('starts no lease when the worker or an operator closes the connection', async context => {
+  const [own, dismissed] = [await holding(context, 'closed', 1), await holding(context, 'dismissed', 1)];
+  await own.connection.close();
+  context.expect([await own.ready(), await leased([{ receipt: own.receipts[0] }])]).toEqual([1, []]);
+  type Consumer = { queue: { name: string }; channel_details: { connection_name: string } };
+  const consumers = await http().get<Consumer[]>('/api/consumers/%2F');
+  const name = consumers.find(({ queue }) => queue.name === 'dismissed')!.channel_details.connection_name;
+  await http().ask('DELETE', `/api/connections/${encodeURIComponent(name)}`);
+  await context.expect.poll(dismissed.ready).toBe(1);
+  context.expect(await leased([{ receipt: dismissed.receipts[0] }])).toEqual([]);
+});
+
+it.concurrent('has a lease for the very first delivery', async ({ expect, onTestFinished }) => {
+  const other = await (await cluster.connect('guest')).createConfirmChannel();
+  await other.assertQueue('first');
+  for (let round = 0; round < 9; round++) {
+    other.sendToQueue('first', Buffer.from('job'));
+    await other.waitForConfirms();
+    const proxy = await startCutProxy(cluster.ports[round % 3]!.amqp);
+    onTestFinished(proxy.close);
+    const connection = await connect(`amqp://${proxy.address}`, { noDelay: true });
+    const channel = await connection.on('error', () => {}).createChannel();
+    const receipt = await new Promise(resolve => {
+      const take = (message: ConsumeMessage | null) => resolve(message!.properties.headers!['x-receipt']);
+      void channel.consume('first', take, { arguments: { 'x-lease': true } });
+    });
+    proxy.cut();
+    await eventually('the lease', async () => (await leasesOf('first')).length === 1);
+    expect(await leased([{ receipt }])).toEqual([receipt]);
+    await leased([{ receipt, outcome: 'ack' }]);
+  }
+});
+
+it.concurrent('gives an empty receipt to a consumer that cannot have a lease', async context => {
+  context.expect((await holding(context, 'alone', 1, {}, { exclusive: true })).receipts).toEqual(['']);
+});
+
+it.concurrent('refuses a wrong, foreign or oversized renewal, which changes nothing', async context => {
+  const { receipts, other } = await holding(context, 'guarded', 2);
+  const [first, second] = receipts as [string, string];
+  const [administration, all] = [cluster.administration(2), '.*'];
+  await administration.putUser({ user: 'eve', password: { clear: 'eve' }, tags: [] });
+  await administration.setPermissions({ user: 'eve', vhost: '/', configure: all, write: all, read: all });
+  await http().ask('PUT', '/api/vhosts/elsewhere', {});
+  const good = { receipt: first, outcome: 'ack' };
+  const refusal = async (...request: Parameters<typeof post>) => {
+    const { status, json } = await post(...request);
+    return `${status} ${(json as { reason: string }).reason}`;
+  };
+  const wrong: [object, RegExp][] = [
+    [{ receipt: '' }, /^400 the receipt of delivery 2 is no value of x-receipt/],
+    [{ receipt: 7 }, /^400 .*must be a string/],
+    [{ receipt: second.replace(/^2/, '3') }, /^401 .*was altered/],
+    [{ receipt: `${second}s` }, /^401 .*was altered/],
+    [{ receipt: first }, /^400 delivery 2 repeats/],
+    [{ receipt: second, outcome: 'done' }, /^400 .*outcome/],
+    [{ receipt: second, outcome: 'ack', result: '%' }, /^400 .*base64/],
+    [{ receipt: second, result: '' }, /^400 a result needs/],
+    [{ receipt: second, outcome: 'ack', content_type: 'x'.repeat(300) }, /^400 content_type has more/],
+  ];
+  for (const [delivery, text] of wrong) context.expect(await refusal({ deliveries: [good, delivery] })).toMatch(text);
+  context.expect(await refusal({ deliveries: Array(10_001).fill(good) })).toMatch(/^400 .*at most 10000/);
+  context.expect(await refusal({ deliveries: [good] }, 'eve')).toMatch(/^401 .*another user/);
+  context.expect(await refusal({ deliveries: [good] }, 'guest', 'elsewhere')).toMatch(/^401 .*virtual host/);
+  context.expect(await leasesOf('guarded')).toEqual([]);
+  context.expect(await other.checkQueue('guarded')).toMatchObject({ consumerCount: 1, messageCount: 0 });
+  context.expect(await stateOf('guarded-0')).toMatchObject({ state: 'running' });
+});
