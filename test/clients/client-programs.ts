@@ -318,7 +318,7 @@ export const CLIENT_PROGRAMS: readonly ClientProgram[] = [
   {
     name: 'samples for gRPC',
     packages: [
-      ...['protobuf-compiler', 'protobuf-compiler-grpc', 'python3-grpcio', 'python3-protobuf'],
+      ...['protobuf-compiler', 'protobuf-compiler-grpc', 'libprotobuf-dev', 'python3-grpcio', 'python3-protobuf'],
       ...[
         'golang-go',
         'golang-google-grpc-dev',
@@ -329,6 +329,7 @@ export const CLIENT_PROGRAMS: readonly ClientProgram[] = [
     ],
     needs: [
       ...['/usr/bin/protoc', '/usr/bin/grpc_python_plugin', '/usr/lib/python3/dist-packages/grpc'],
+      '/usr/include/google/protobuf/any.proto',
       ...['/usr/bin/go', '/usr/share/gocode/src/google.golang.org/grpc'],
       ...[
         '/usr/share/doc/golang-github-golang-protobuf-1-5-dev',
@@ -336,7 +337,12 @@ export const CLIENT_PROGRAMS: readonly ClientProgram[] = [
         '/usr/bin/protoc-gen-go-grpc',
       ],
     ],
-    behaviours: ['python-publishes-nothing-twice-and-consumes', 'go-publishes-and-consumes'],
+    behaviours: [
+      'python-publishes-nothing-twice-and-consumes',
+      'go-publishes-and-consumes',
+      'a-python-worker-keeps-its-job-when-its-node-is-killed',
+    ],
+    kills: true,
     protocol: 'grpc',
     command: withSamples(() => [process.execPath, join(HERE, 'grpc-documents-client.mjs')], 'sh'),
   },
