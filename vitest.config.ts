@@ -69,7 +69,7 @@ export default defineConfig({
       }),
       project('protocols', PROTOCOLS),
       project('memory', MEMORY, { isAlone: true }),
-      // `npm run test:ci`
+      // `npm run tool -- test-ci`
       project('installation', INSTALLATION),
       project('simulation', ['test/simulation/**/*.test.ts'], { exclude: SLOW_SIMULATIONS }),
       project('slow-units', SLOW_UNITS),
@@ -77,7 +77,7 @@ export default defineConfig({
       project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS, waits: true }),
       project('work', WORK, { isAlone: true }),
       project('releases', ['test/releases/**/*.test.ts'], { waits: true }),
-      // `npm run soak`
+      // `npm run tool -- soak`
       project('slow-simulation', SLOW_SIMULATIONS),
       project('slow-clusters', SLOW_CLUSTERS, { waits: true }),
       project('parts', IN_PARTS, { setupFiles: ['test/harness/three-parts.ts'] }),

@@ -1,4 +1,4 @@
-// Runs a script of this folder's subfolders by its name, or another program by its path: `node scripts/run.mjs record-log --name NAME`.
+// Runs a script of this folder's subfolders by its name, or another program by its path: `node scripts/run.mjs ../examples/amqp-publisher`.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

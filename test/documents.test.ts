@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { expect, it } from 'vitest';
@@ -97,6 +98,19 @@ it('source files that documents and comments name are there', () => {
       .map(name => `${path}: ${name}`),
   );
   expect(missing).toEqual([]);
+});
+
+it('the scripts and tools that documents name exist', () => {
+  const tools = execFileSync(process.execPath, ['scripts/tool.mjs'], { cwd: root, encoding: 'utf8' }).match(
+    /^\S+(?= {2})/gm,
+  )!;
+  const known = new Set([
+    ...Object.keys(JSON.parse(read('package.json')).scripts),
+    ...tools.map(name => `tool -- ${name}`),
+  ]);
+  const named = documents.flatMap(({ path }) => read(path).match(/(?<=npm run )(tool -- )?[a-z][a-z:-]*/g) ?? []);
+  expect(named).toContain('tool -- soak');
+  expect(named.filter(name => !known.has(name))).toEqual([]);
 });
 
 it.each(['', ...folders])('src/%s has a README with a row for each of its rooms', folder => {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 
 /**
- * `npm test` and `npm run test:ci`: the groups of each one after the other, and the steps of a group side by side. The first group that
+ * `npm test` and `npm run tool -- test-ci`: the groups of each one after the other, and the steps of a group side by side. The first group that
  * fails is the last one. The output ends with the first error of each failed test, and the time of each step.
  */
 interface Step {
@@ -39,7 +39,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     groups: [
       [BUILD],
       [
-        { name: 'promises', command: 'npm run --silent lint:promises' },
+        { name: 'promises', command: 'npm run --silent tool -- lint-promises' },
         { name: 'simulation', command: 'vitest run --project simulation --project slow-units --project installation' },
       ],
       [

@@ -18,7 +18,7 @@ const UNITS = { ms: { words: 'milliseconds', suffix: 'Ms' }, bytes: { words: 'by
 /** The source of `src/gen/queue-options.ts`. */
 export function queueOptionsSource(): string {
   const options = QUEUE_ARGUMENTS.filter(isEffective).map(argument => ({ argument, option: optionOf(argument) }));
-  return `// Generated from src/broker/arguments/queue-arguments.ts by \`npm run generate\`.
+  return `// Generated from src/broker/arguments/queue-arguments.ts by \`npm run tool -- generate\`.
 
 /** The options of a queue that stand for its AMQP arguments. */
 export interface QueueArgumentOptions {
@@ -104,7 +104,7 @@ export function replaceTable(page: string, name: string, rows: readonly (readonl
 }
 
 export function replaceText(page: string, name: string, text: string): string {
-  const [begin, end] = [`<!-- ${name}: made by npm run generate -->\n`, '\n<!-- end -->'];
+  const [begin, end] = [`<!-- ${name}: made by the tool generate -->\n`, '\n<!-- end -->'];
   const from = page.indexOf(begin) + begin.length;
   const to = page.indexOf(end, from);
   if (from < begin.length || to < 0) throw new Error(`the page has no place for the ${name}`);

@@ -11,7 +11,7 @@ import { startShop } from './shop-traffic.ts';
  * Makes the pictures of the web UI for the README and the manual, from three nodes with the traffic of a shop. It needs Chromium, and Celery
  * in the Python that `PYTHON` names (default: that of Debian).
  *
- *   npm run pictures -- [--seconds 180] [--out docs/operate]
+ *   npm run tool -- pictures [--seconds 180] [--out docs/operate]
  *
  * `--seconds` is the time for which the traffic runs first, and so the period of the charts.
  */

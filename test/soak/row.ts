@@ -13,7 +13,7 @@ export const GUARANTEE = readdirSync(join(import.meta.dirname, '../../src'))
 /** One check that `.ci/run` leaves out, or runs only in part. */
 export interface Row {
   readonly name: string;
-  /** The text for `npm run soak -- --describe`. */
+  /** The text for `npm run tool -- soak --describe`. */
   readonly shows: string;
   /** `root`, `micromamba`, and packages of Debian, separated by spaces. */
   readonly needs?: string;

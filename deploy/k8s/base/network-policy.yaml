@@ -1,4 +1,4 @@
-# Generated from deploy/helm/warren by npm run manifests.
+# Generated from deploy/helm/warren by npm run tool -- manifests.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# Generated from deploy/helm/warren by npm run manifests.
+# Generated from deploy/helm/warren by npm run tool -- manifests.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
