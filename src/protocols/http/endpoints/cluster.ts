@@ -303,7 +303,7 @@ export const CLUSTER = declared({
     about: 'Returns the name and the tags of the caller',
     GET: action('management', ({ caller }: Call) => ok({ name: caller.user, tags: [...caller.tags] })),
   },
-  // Scripts that RabbitMQ's page loads. `dispatcher.js` belongs to the page itself.
+  // Scripts that RabbitMQ's web UI loads. `dispatcher.js` belongs to that web UI itself.
   '/extensions': {
     about: 'Lists the scripts of the web UI, in the format of the extensions of RabbitMQ',
     GET: action('management', () => ok([{ javascript: 'dispatcher.js' }])),

@@ -137,7 +137,7 @@ const listNumbers = action('management', () =>
   ),
 );
 
-/** Requests that only the page sends; RabbitMQ's API does not have most of them. */
+/** Requests that only the web UI sends; RabbitMQ's API does not have most of them. */
 export const PAGE = declared({
   '/login': { about: 'Checks a user name and a password', POST: checkLogin },
   '/auth': {

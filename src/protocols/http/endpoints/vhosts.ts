@@ -49,7 +49,7 @@ function vhostJson({ management }: Call, { vhost, description, tags }: VhostReco
   };
 }
 
-/** The page asks for names often, and the other fields need the numbers of all queues. */
+/** The web UI asks for names often, and the other fields need the numbers of all queues. */
 const areNamesEnough = ({ query: { columns, sort } }: Call): boolean => columns === 'name' && sort === undefined;
 
 const listVhosts = action('management', async (call: Call) => {
