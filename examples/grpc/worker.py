@@ -87,9 +87,10 @@ class Lease:
 
         call = node.Consume(requests(), metadata=LOGIN + [("warren-heartbeats", "1")])
         threading.Thread(target=read, daemon=True).start()
+        heard = time.monotonic()
         while True:
             try:
-                event = events.get(timeout=12)
+                event = events.get(timeout=max(0, heard + 12 - time.monotonic()))
             except queue.Empty:
                 return call  # The node is silent.
             if isinstance(event, grpc.RpcError):
@@ -100,7 +101,8 @@ class Lease:
                 settle = api.ConsumeSettle(first=self.number, last=self.number, **self.finish())
                 outgoing.put(api.ConsumeRequest(settle=settle))
                 continue
-            self.safe_until = time.monotonic() + 25
+            heard = time.monotonic()
+            self.safe_until = heard + 25
             del self.unconfirmed[:event.settled]
             if event.HasField("opened"):
                 if not event.opened.HasField("lease_timeout_ms"):
