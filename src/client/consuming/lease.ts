@@ -59,7 +59,9 @@ export class Lease {
   #unconfirmed: Report[] = [];
   #begunThrough = 0;
   #sureUntilMs = 0;
-  /** The end of the last silence that has outlasted `#sureUntilMs`. */
+  /** The time of the last response on the stream. */
+  #heardMs = 0;
+  /** The end of the last silence in which a short lease can have begun and expired. */
   #lapsedMs = 0;
   /** Ends the pause between two renewals. */
   #wake: (() => void) | undefined;
@@ -89,7 +91,12 @@ export class Lease {
 
   /** What is read after a block of the event loop may be as old as the block. Only the answer to a later save is certainly new. */
   isSureOf(job: Hold): boolean {
-    return this.#isSure && job.checkedMs >= this.#lapsedMs;
+    const isSilent = this.#state === 'granted' && this.#hasLapsed(performance.now());
+    return this.#isSure && !isSilent && job.checkedMs >= this.#lapsedMs;
+  }
+
+  #hasLapsed(nowMs: number): boolean {
+    return this.isGranted && nowMs - this.#heardMs >= SURE_MS.short;
   }
 
   grant(): void {
@@ -98,7 +105,9 @@ export class Lease {
 
   /** Called for each response on the stream, and at its end. */
   heard(nowMs: number, length: Break['length'] = 'long'): void {
-    if (!this.#isSure) this.#lapsedMs = nowMs;
+    // A short lease may have begun at any time since the last response.
+    if (length === 'short' || this.#hasLapsed(nowMs)) this.#lapsedMs = nowMs;
+    this.#heardMs = nowMs;
     this.#sureUntilMs = nowMs + SURE_MS[length];
   }
 

@@ -3,6 +3,7 @@ import type { Message as WireMessage } from '../../gen/warren/v1/message_pb.ts';
 import { droppedResult, oversizedResult } from '../../message/dropped-result.ts';
 import { RUN_HEADER } from '../../message/job-way.ts';
 import { PROGRESS, Progress } from '../job-state/progress.ts';
+import { withoutHandOuts } from '../link/event-loop.ts';
 import { nullForNaN } from '../values/bodies.ts';
 import { reasonOf } from '../values/causes.ts';
 import { anything, between, type Checks, callback, checked, flag, text, type Warn } from '../values/checks.ts';
@@ -156,7 +157,8 @@ export class Message {
     const [given, begin] = [text('the name of a step', name), callback<typeof run>('run', run)];
     return this.#progressed.step(given, async () => {
       // Another attempt may be running this step. Only the queue knows, and it accepts progress only from the job's holder.
-      while (!this.#hold.isOver && !this.#hold.holder.isSure(this.#hold)) await this.#progressed.write(undefined);
+      while (!this.#hold.isOver && !this.#hold.holder.isSure(this.#hold))
+        await withoutHandOuts(this.#progressed.write(undefined));
       this.#hold.throwIfOver();
       return begin();
     });

@@ -13,6 +13,9 @@ const TURNS = 4;
 /** A blocked loop adds at most this time to a timeout. */
 const STEP_MS = 500;
 
+/** The maximum time for which `withoutHandOuts` delays messages. */
+const WITHHELD_MS_MAX = 1_000;
+
 /** Hands out one message, if it can. Returns whether it has another one. */
 type HandOut = () => boolean;
 
@@ -20,6 +23,8 @@ const clock = new SystemClock();
 const waiting = new Set<HandOut>();
 let sliceEndMs = 0;
 let isPlanned = false;
+/** The number of answers for which hand-outs wait. */
+let awaited = 0;
 
 export const mayHandOut = (): boolean => clock.monotonicMs() < sliceEndMs;
 
@@ -40,6 +45,10 @@ function letLoopRun(turns: number): void {
     setImmediate(letLoopRun, turns - 1);
     return;
   }
+  if (awaited > 0) {
+    clock.after(1, () => letLoopRun(TURNS));
+    return;
+  }
   sliceEndMs = clock.monotonicMs() + SLICE_MS;
   handOutOne();
 }
@@ -50,6 +59,20 @@ function handOutOne(): void {
   if (handOut!()) waiting.add(handOut!);
   isPlanned = false;
   if (waiting.size > 0) plan();
+}
+
+/** Begins no further slice until the answer has come. It is of no use after a block, and one handler after the other may block. */
+export async function withoutHandOuts(answer: Promise<void>): Promise<void> {
+  let cancel = (): void => {};
+  const late = new Promise<void>(resolve => {
+    cancel = clock.after(WITHHELD_MS_MAX, resolve);
+  });
+  awaited++;
+  await Promise.race([answer, late]).finally(() => {
+    cancel();
+    awaited--;
+  });
+  return answer;
 }
 
 const outside = new AsyncResource('warren');

@@ -9,6 +9,7 @@ import type { ConsumeRequest, ConsumeResponse } from '../../../src/gen/warren/v1
 import { grpcMethod, METHODS } from '../../../src/grpc-wire/service-methods.ts';
 import { SystemClock } from '../../../src/lib/clock.ts';
 import { callError, toServiceError } from '../../../src/protocols/grpc/status.ts';
+import { delay } from '../../harness/waiting.ts';
 
 type Call = ServerDuplexStream<ConsumeRequest, ConsumeResponse>;
 type Response = NonNullable<MessageInitShape<typeof METHODS.consume.output>['response']>;
@@ -55,9 +56,9 @@ async function runningJob() {
 }
 
 /** The clock jumps as after a block of the event loop. Responses that are read next seem to be fresh. */
-function block(): void {
+function block(ms = 65_000): void {
   const now = performance.now.bind(performance);
-  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 65_000);
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + ms);
   onTestFinished(() => clock.mockRestore());
 }
 
@@ -71,35 +72,65 @@ it('begins a step at once while the node is heard', async () => {
   await step;
 });
 
-it('begins no step after a block that is followed by the end of the stream', async () => {
+it.each([3_000, 6_000, 65_000])(
+  'begins no step after a block of %i ms that is followed by the end of the stream',
+  async ms => {
+    const { job, call, renewal } = await runningJob();
+    block(ms);
+    call.emit('error', { code: status.UNAVAILABLE });
+    const [reply] = await renewal;
+    const charge = vi.fn();
+    const step = job.step('charge', charge);
+    reply(NO_LEASE);
+    await expect(step).rejects.toMatchObject({ code: 'CANCELLED' });
+    expect(charge).not.toHaveBeenCalled();
+  },
+);
+
+it('begins no step after a block before it has read that the stream has ended', async () => {
   const { job, call, renewal } = await runningJob();
-  block();
   call.emit('error', { code: status.UNAVAILABLE });
-  const [reply] = await renewal;
+  block(6_000);
   const charge = vi.fn();
   const step = job.step('charge', charge);
-  reply(NO_LEASE);
+  (await renewal)[0](NO_LEASE);
   await expect(step).rejects.toMatchObject({ code: 'CANCELLED' });
   expect(charge).not.toHaveBeenCalled();
 });
 
-it('takes no answer to a request from before a block as proof that it has the job', async () => {
-  const { job, call, respond } = await runningJob();
-  const earlier = job.step('reserve', () => {});
-  await once(call, 'data');
-  block();
-  respond(stored(1n));
-  await earlier;
-  const charge = vi.fn();
-  const step = job.step('charge', charge);
-  await once(call, 'data');
-  expect(charge).not.toHaveBeenCalled();
-  respond(stored(2n));
-  await once(call, 'data');
-  expect(charge).toHaveBeenCalled();
-  respond(stored(3n));
-  await step;
+it('hands out no job, which could block again, while a step waits for proof', async () => {
+  const { job, call, consumer, deliver, respond } = await runningJob();
+  block(6_000);
+  const begun: string[] = [];
+  const step = job.step('charge', () => begun.push('step'));
+  const next = consumer.next().then(() => begun.push('job'));
+  let saves = 0n;
+  call.on('data', () => delay(30).then(() => respond(stored(++saves))));
+  deliver(2n);
+  await Promise.all([step, next]);
+  expect(begun).toEqual(['step', 'job']);
 });
+
+it.each([6_000, 65_000])(
+  'takes no answer to a request from before a block of %i ms as proof that it has the job',
+  async ms => {
+    const { job, call, respond } = await runningJob();
+    const earlier = job.step('reserve', () => {});
+    await once(call, 'data');
+    block(ms);
+    respond(stored(1n));
+    await earlier;
+    const charge = vi.fn();
+    const step = job.step('charge', charge);
+    await once(call, 'data');
+    expect(charge).not.toHaveBeenCalled();
+    respond(stored(2n));
+    await once(call, 'data');
+    expect(charge).toHaveBeenCalled();
+    respond(stored(3n));
+    await step;
+  },
+);
 
 it('begins the steps of a job at once that is delivered after a long silence', async () => {
   const { call, consumer, deliver, respond } = await runningJob();
