@@ -1,3 +1,4 @@
+import type { ByteReader } from '../../lib/bytes.ts';
 import { layout } from '../../lib/layout.ts';
 import { storedGroup } from './group-number.ts';
 
@@ -45,36 +46,50 @@ type Numbers = Readonly<Record<(typeof NAMES)[number], number>>;
 export interface PartitionNumbers extends Numbers {
   /** The groups that have messages there, which hold back those in the new shard. Undefined: more than `HELD_GROUPS_MAX`. */
   readonly heldGroups: readonly number[] | undefined;
+  /** The leases there, which count as consumers. Missing if there are none, and before `VERSIONS.v1_0_0`. */
+  readonly leases?: number;
 }
 
 type Some = { readonly [Name in keyof Numbers]?: number | undefined };
 
-export const partitionNumbers = (numbers: Some, heldGroups: PartitionNumbers['heldGroups']): PartitionNumbers => ({
+export const partitionNumbers = (
+  numbers: Some & { readonly leases?: number | undefined },
+  heldGroups: PartitionNumbers['heldGroups'],
+): PartitionNumbers => ({
   ...(Object.fromEntries(NAMES.map(name => [name, toInteger(numbers[name] ?? 0)])) as Numbers),
   heldGroups,
+  ...(numbers.leases && { leases: numbers.leases }),
 });
 
 const toInteger = (value: number): number => (Number.isFinite(value) ? Math.round(value) : 0);
 
 const TOO_MANY = 0xffff_ffff;
+/** In place of the number of held groups: the number of leases follows, and then the groups. */
+const LEASES_FOLLOW = 0xffff_fffe;
 
 export const storedHeldGroups = layout<PartitionNumbers['heldGroups']>(
   (out, messageGroups) => {
     out.u32(messageGroups?.length ?? TOO_MANY);
     for (const messageGroup of messageGroups ?? []) storedGroup.write(out, messageGroup);
   },
-  from => {
-    const count = from.u32();
-    return count === TOO_MANY ? undefined : Array.from({ length: count }, () => storedGroup.read(from));
-  },
+  from => readGroups(from, from.u32()),
 );
+
+const readGroups = (from: ByteReader, count: number): PartitionNumbers['heldGroups'] =>
+  count === TOO_MANY ? undefined : Array.from({ length: count }, () => storedGroup.read(from));
 
 export const storedPartitionNumbers = layout<PartitionNumbers>(
   (out, numbers) => {
     for (const name of NAMES) out.u48(numbers[name]);
+    if (numbers.leases !== undefined) for (const word of [LEASES_FOLLOW, numbers.leases]) out.u32(word);
     storedHeldGroups.write(out, numbers.heldGroups);
   },
-  from => partitionNumbers(Object.fromEntries(NAMES.map(name => [name, from.u48()])), storedHeldGroups.read(from)),
+  from => {
+    const numbers = Object.fromEntries(NAMES.map(name => [name, from.u48()]));
+    const count = from.u32();
+    if (count !== LEASES_FOLLOW) return partitionNumbers(numbers, readGroups(from, count));
+    return partitionNumbers({ ...numbers, leases: from.u32() }, storedHeldGroups.read(from));
+  },
 );
 
 /** Adds the numbers of the other partition to `numbers`, which may have only some of them. */
@@ -94,5 +109,6 @@ export function withPartition<Numbers extends Some>(
     if (name in numbers && partition[name] > 0)
       whole[name] = Math.min(numbers[name] ?? Number.POSITIVE_INFINITY, partition[name]);
   }
+  if (typeof whole.consumers === 'number') whole.consumers += partition.leases ?? 0;
   return whole as Numbers;
 }

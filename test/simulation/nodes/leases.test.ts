@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
+import { withPartition } from '../../../src/queue/commands/partition-numbers.ts';
 import { LeasedStream } from './leased-stream.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
@@ -21,4 +22,27 @@ it('a job that runs when an upgrade is finished keeps its lease', async () => {
   expect(await client.count('jobs')).toBe(0);
   await cluster.world.run(1_500);
   expect(await client.count('jobs')).toBe(1);
+});
+
+it('a lease in the former shard of a moved queue counts as a consumer until it ends', async () => {
+  const cluster = await ShellCluster.formed();
+  const { world } = cluster;
+  const client = await cluster.client('node-0');
+  await client.declare('jobs');
+  client.publish('jobs', 'long');
+  const stream = new LeasedStream(cluster, cluster.random, 'jobs', 1);
+  void stream.open(1, () => {});
+  await world.until('the job runs', () => stream.running.size === 1);
+  const { id } = client.gateway.topology.queue('/', 'jobs')!;
+  expect(await world.answer('the move', cluster.leaderOf()!.cluster!.members.queueMoves.relocate(id))).toBeUndefined();
+  const countsAfter = async (ms: number) => {
+    await world.run(ms);
+    const group = cluster.homeOf('jobs');
+    const { machine } = cluster.leaderOf(group)!.cluster!.replicas.shard(group)!;
+    return withPartition(machine.queueCounts(id)!, machine.otherPartition(id));
+  };
+  expect(await countsAfter(3_000)).toMatchObject({ consumers: 1, unacked: 1 });
+  stream.close();
+  expect(await countsAfter(3_000)).toMatchObject({ consumers: 1, unacked: 1 });
+  expect(await countsAfter(6_000)).toMatchObject({ consumers: 0, ready: 1 });
 });
