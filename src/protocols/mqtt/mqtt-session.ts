@@ -281,9 +281,8 @@ export class MqttSession {
       void this.#deps.departures.leave({ ...client, will, willDelaySeconds, forgetWill, session });
     }
     if (will === undefined) this.#forgetWill();
-    if (mustEnd && expirySeconds === 0) {
-      await this.#deps.session.deleteQueue({ name: queue, ifUnused: false, ifEmpty: false });
-    } else if (queueExpirySeconds !== undefined) await this.#leaveUnfinished(successor !== 'superseded');
+    if (mustEnd && expirySeconds === 0) await this.#queue.delete();
+    else if (queueExpirySeconds !== undefined) await this.#leaveUnfinished(successor !== 'superseded');
     this.deliveries.close();
   }
 

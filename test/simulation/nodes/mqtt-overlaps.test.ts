@@ -103,6 +103,55 @@ it('a session that has expired is absent', async () => {
   expect((await connect()).all('connack')).toMatchObject([{ sessionPresent: false }]);
 });
 
+/** A session that a connection to the second node continues with the expiry 0. */
+async function endingSession() {
+  const { cluster, world, servers, first } = await scene(1, 5);
+  first.drop();
+  const ending = new Till(servers[1]!, 5, 0);
+  await world.until('CONNACK', () => ending.all('connack').length > 0);
+  await world.run(100);
+  const publisher = await cluster.client('node-0');
+  const pay = async (body: string): Promise<void> => {
+    publisher.publish('pay', body, 'amq.topic');
+    await world.until('the confirm', () => publisher.unanswered === 0);
+  };
+  return { world, servers, ending, pay, life: cluster.running()[1]!.life };
+}
+
+it.each([true, false])('a session with the expiry 0 ends with its connection (dropped: %s)', async isDropped => {
+  const { world, servers, ending } = await endingSession();
+  if (isDropped) ending.drop();
+  const next = new Till(servers[0]!, 5);
+  await world.run(2_000);
+  expect(next.all('connack')).toMatchObject([{ sessionPresent: false }]);
+});
+
+it.each(
+  [false, true].flatMap(isClean =>
+    [false, true].flatMap(isDropped => [1_100, 3_000].map(stallMs => ({ isClean, isDropped, stallMs }))),
+  ),
+)('a connection with the expiry 0 on a stalled node deletes no later session: %j', async given => {
+  const { world, servers, ending, pay, life } = await endingSession();
+  world.pause(life);
+  if (given.isDropped) world.schedule(0, () => ending.drop(), life);
+  const next = new Till(servers[0]!, 5, 3_600, given.isClean);
+  await world.run(given.stallMs);
+  world.resume(life);
+  await world.until('CONNACK', () => next.all('connack').length > 0);
+  if (!next.all('connack')[0]!.sessionPresent) {
+    next.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'pay', qos: 1 }] });
+    await world.until('SUBACK', () => next.all('suback').length > 0);
+    next.drop();
+  }
+  await pay('payment');
+  await world.run(2_000);
+  expect(next.all('disconnect')).toEqual([]);
+  const last = new Till(servers[2]!, 5);
+  await world.run(2_000);
+  const received = [next, last].flatMap(till => till.all('publish'));
+  expect(received.map(({ payload }) => String(payload))).toEqual(['payment']);
+});
+
 it('an outdated note of unfinished exchanges drops no new message', async () => {
   const { cluster, world, connect, first } = await scene(1, 4);
   const client = await cluster.client('node-1');

@@ -32,6 +32,8 @@ const IDENTITY_BYTES = 16;
 /** The beginning of the binding keys of shared filters. */
 const SHARED = '$share.';
 const RETRY_MS = 100;
+/** The time in which a connection that waits for a queue gets it. */
+const SUCCESSOR_WAIT_MS = 2 * RETRY_MS;
 
 export interface SessionQueueOptions {
   readonly clientId: string;
@@ -67,6 +69,7 @@ export class SessionQueue {
   /** The exchanges that an earlier connection has not completed. */
   unfinished = NOTHING_UNFINISHED;
   #name: string | undefined;
+  #id: ReturnType<BrokerSession['queueId']>;
   #expirySeconds: number | undefined;
   #identity: string | undefined;
 
@@ -170,6 +173,18 @@ export class SessionQueue {
     }
   }
 
+  /**
+   * Ends a persistent session. If this node was too slow to answer, the client's next connection has already continued the session, and
+   * waits for the queue, or has begun another one under its name. The queue then stays.
+   */
+  async delete(): Promise<void> {
+    const { session, wait } = this.#deps;
+    const name = this.#name!;
+    await session.cancel(OWN_CONSUMER);
+    await wait(SUCCESSOR_WAIT_MS);
+    if (session.queueId(name) === this.#id) await session.deleteQueue({ name, ifUnused: true, ifEmpty: false });
+  }
+
   /** An earlier connection on a slow node may have stored its exchanges after this one began without them. They are outdated now. */
   async #dropLateNotes(): Promise<BrokerError | undefined> {
     const bindings = this.#deps.session.bindings(this.#name!);
@@ -215,6 +230,7 @@ export class SessionQueue {
       const isOther = !declared.ok && declared.error.code === 'inequivalent';
       if (declared.ok || isOther || this.#deps.isOver()) {
         this.#name = name;
+        this.#id = this.#deps.session.queueId(name);
         // An existing session may have another expiry.
         this.#expirySeconds = isOther ? secondsIn(declared.error.current) : expirySeconds;
         return undefined;
