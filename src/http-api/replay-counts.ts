@@ -9,10 +9,12 @@ type Counts = Omit<ReplayCount, 'next'>;
 export function addedCounts(sum: Counts, part: Counts): Counts {
   const states = part.states && { ...sum.states };
   for (const [state, count] of Object.entries(part.states ?? {})) states![state] = (states![state] ?? 0) + count;
+  const statesAt = sum.states_at ?? part.states_at;
   return {
     messages: sum.messages + part.messages,
     undecided: (sum.undecided ?? 0) + (part.undecided ?? 0),
     inexact: (sum.inexact ?? 0) + (part.inexact ?? 0),
+    ...(statesAt !== undefined && { states_at: statesAt }),
     ...((states ?? sum.states) && { states: states ?? sum.states! }),
   };
 }

@@ -1,9 +1,11 @@
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ConfirmChannel } from 'amqplib';
+import type { ConfirmChannel, GetMessage } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connect } from '../../src/client/client.ts';
+import { RISKY_STATES } from '../../src/http-api/replay-counts.ts';
+import type { ReplayCount, Task } from '../../src/http-api/services.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RawStompClient } from '../harness/clients/stomp-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
@@ -155,4 +157,32 @@ it('drops its oldest messages while a disk fills, and publishers go on', async (
   } finally {
     await tight.stop();
   }
+});
+
+it('a replay leaves out the jobs that its dry run has counted as waiting, also if they are done by then', async () => {
+  await channel.assertQueue('owed', { arguments: { 'x-history-max-age': '1h', 'x-track': '1h' } });
+  const send = async (id: string): Promise<void> => {
+    channel.sendToQueue('owed', Buffer.from(id), { messageId: id });
+    await channel.waitForConfirms();
+  };
+  const work = async (): Promise<void> => {
+    channel.ack((await channel.get('owed')) as GetMessage);
+    await channel.checkQueue('owed');
+  };
+  const client = new HttpTestClient(cluster.ports[1]!.management!);
+  const replay = async (body: object) => (await client.ask('POST', '/api/warren/queues/%2F/owed/replay', body)).json;
+  for (const id of ['done', 'waiting']) await send(id);
+  await work();
+  const counted = (await replay({ dry_run: true })) as ReplayCount;
+  expect(counted.states).toEqual({ done: 1, waiting: 1 });
+  await send('later');
+  await work();
+  await work();
+  const order = { without_states: RISKY_STATES, states_at: counted.states_at };
+  expect(await replay({ ...order, dry_run: true })).toMatchObject({ messages: 1 });
+  const { id } = (await replay(order)) as Task;
+  const tasks = () => client.get<Task[]>('/api/warren/jobs');
+  await expect.poll(async () => (await tasks()).find(task => task.id === id)?.state).toBe('done');
+  expect((await channel.checkQueue('owed')).messageCount).toBe(1);
+  expect(String(((await channel.get('owed')) as GetMessage).content)).toBe('done');
 });

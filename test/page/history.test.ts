@@ -154,9 +154,11 @@ it('replays with the filter on the screen, and leaves out jobs that still wait, 
   await page.getByLabel('Also replay this job').check();
   await page.getByRole('button', { name: 'Replay 2', exact: true }).waitFor();
   await page.getByLabel('Also replay this job').uncheck();
+  // The job that the dialog leaves out ends before the replay begins.
+  await test.asClient(channel => channel.get('owed', { noAck: true }));
   await press(page, 'Replay 1');
   await page.getByRole('region', { name: 'Bulk operations' }).getByText('1 of 1').waitFor();
-  expect(await test.ready('owed')).toBe(2);
+  expect(await test.ready('owed')).toBe(1);
 });
 
 it('shows how past jobs ended, finds the failed ones, and draws the time for a job', async () => {

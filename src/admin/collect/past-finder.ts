@@ -38,13 +38,19 @@ export class PastFinder {
     }
   }
 
-  /** The state of a message, unless a later message continues its job, and that job still waits or runs, or was cancelled. */
-  async stateOfJob(message: MessageView, row: QueuedMessageRow): Promise<MessageState> {
+  /**
+   * The state of a message, unless a later message continues its job, and that job still waits or runs, or was cancelled. A job that has
+   * ended after the shard time `atMs` counts as running.
+   */
+  async stateOfJob(message: MessageView, row: QueuedMessageRow, atMs: number): Promise<MessageState> {
     const past = await this.of(message, row);
-    if (!past?.isRepeated) return past?.status.state ?? 'unknown';
-    const id = digestOf(trackedIdOf(message.properties)!);
-    const state = this.#shard.machine.browser.stateOf(queueOfHistory(this.#history), id);
-    return RISKY_STATES.some(risky => risky === state) ? state : past.status.state;
+    if (past === undefined) return 'unknown';
+    const { browser } = this.#shard.machine;
+    const later =
+      past.isRepeated && browser.statusOf(queueOfHistory(this.#history), digestOf(trackedIdOf(message.properties)!));
+    const job = later || past.status;
+    if (RISKY_STATES.some(risky => risky === job.state)) return job.state;
+    return job.atMs > atMs ? 'running' : past.status.state;
   }
 
   #find(id: string, wholeId: string, offset: number): PastStatus | undefined {

@@ -71,6 +71,8 @@ export interface MessageSearch {
   readonly withoutPolls?: boolean | undefined;
   /** Messages of a history whose jobs are not in one of these states. Release 0.8.0 ignores it. */
   readonly withoutStates?: readonly MessageState[] | undefined;
+  /** For `withoutStates` and counts by state: a job that has ended after this shard time counts as running. Release 0.8.0 ignores it. */
+  readonly statesAtMs?: number | undefined;
   /** Whether doubtful messages are only counted, as for a deletion. Otherwise they match. Release 0.8.0 ignores it. */
   readonly isCertain?: boolean | undefined;
   /** The bytes of the properties contain one of these strings. It is fast, because it needs no decoding. Release 0.5.0 ignores it. */
@@ -113,12 +115,13 @@ const CRITERIA = Object.keys({
   doneBy: 0,
   withoutPolls: 0,
   withoutStates: 0,
+  statesAtMs: 0,
   isCertain: 0,
   inProperties: 0,
 } satisfies Record<keyof MessageSearch, 0>) as (keyof MessageSearch)[];
 
 /** Whether there are criteria. Without any, all messages match. */
-export const isSearch = ({ where = {}, match: _, isCertain: __, ...others }: MessageSearch): boolean =>
+export const isSearch = ({ where = {}, match: _, isCertain: __, statesAtMs: ___, ...others }: MessageSearch): boolean =>
   Object.keys(where).length > 0 ||
   CRITERIA.some(name => name in others && others[name as keyof typeof others] !== undefined);
 

@@ -67,6 +67,8 @@ export interface FoundPage extends QueuedPage {
   readonly doubts?: Doubts;
   /** The matches by the state of their jobs, if they were requested. Missing in 0.8.0. */
   readonly states?: StateCounts | undefined;
+  /** The shard time of `states`. */
+  readonly statesAtMs?: number | undefined;
 }
 
 export type StateCounts = { [State in MessageState]?: number };

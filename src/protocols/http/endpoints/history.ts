@@ -68,12 +68,13 @@ const replay = action(
     const { to, rate, dry_run: isDry, after: from } = body;
     const messages = keptOrder(body);
     if (isDry) {
-      const { found, states, undecided, inexact, next } = orRefuse(
+      const { found, states, statesAtMs, undecided, inexact, next } = orRefuse(
         await management.kept.count({ vhost, queue, from }, messages),
       );
       return ok({
         messages: found,
         states: states && Object.keys(states).length > 0 ? countsByName(states) : undefined,
+        states_at: statesAtMs,
         undecided: undecided || undefined,
         inexact: inexact || undefined,
         next,

@@ -14,7 +14,15 @@ import { findQueue } from './queues.ts';
 
 /** The conditions for the messages of a task. Tasks of all kinds store them in the same way. */
 function soughtBy({ request }: TaskStatus['order']) {
-  const { where, beforeMs, afterMs, failure, isCertain: _, ...others } = searchIn(request as MessageSearch);
+  const {
+    where,
+    beforeMs,
+    afterMs,
+    failure,
+    isCertain: _,
+    statesAtMs: __,
+    ...others
+  } = searchIn(request as MessageSearch);
   const { positions } = request;
   return {
     ...others,

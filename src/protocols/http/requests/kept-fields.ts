@@ -3,7 +3,7 @@ import { parseOffsets } from '../../../admin/messages/queued-message.ts';
 import { statesNamed } from '../../../admin/messages/state-names.ts';
 import type { MessageState } from '../../../broker/operators/message-status.ts';
 import type { StreamRange } from '../../../broker/operators/stream-search.ts';
-import { type Field, type FieldValues, flag, optional, text, texts } from './fields.ts';
+import { type Field, type FieldValues, flag, number, optional, text, texts } from './fields.ts';
 import { badRequest } from './refusal.ts';
 import { SEARCH_FIELDS } from './search-fields.ts';
 
@@ -31,6 +31,7 @@ export const KEPT_FIELDS = {
   not_done: optional(flag),
   states: optional(states),
   without_states: optional(states),
+  states_at: optional(number),
   done_by: optional(text),
   without_polls: optional(flag),
 } as const;
@@ -46,6 +47,7 @@ export const keptOrder = (body: FieldValues<typeof KEPT_FIELDS>): KeptOrder => (
   notDone: body.not_done || undefined,
   states: body.states,
   withoutStates: body.without_states,
+  statesAtMs: body.states_at,
   doneBy: body.done_by,
   withoutPolls: body.without_polls || undefined,
 });

@@ -38,7 +38,7 @@ function useCounts(path: Path<'warren/queues/:vhost/:queue/replay'>, kept: Kept)
     const countAll = async (): Promise<void> => {
       let [counts, after] = [counted.counts, undefined as number | undefined];
       do {
-        const order = { ...kept, dry_run: true, after };
+        const order = { ...kept, dry_run: true, after, states_at: counts.states_at };
         const part = await api('POST', path, order, abort.signal);
         if ('id' in part) throw new Error('The node has started the replay.');
         counts = addedCounts(counts, part);
@@ -67,7 +67,9 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
   const found = counts.messages - (areRiskyWanted ? 0 : risky);
   const run = async (): Promise<void> => {
     const order = { to: to === '' ? undefined : to, rate: rate === '' ? undefined : Number(rate) };
-    await startTask(path, { ...kept, ...order, ...(!areRiskyWanted && !isStream && { without_states: RISKY_STATES }) });
+    // The jobs that this dialog leaves out may be done when the replay reaches them.
+    const safe = { without_states: RISKY_STATES, states_at: counts.states_at };
+    await startTask(path, { ...kept, ...order, ...(!areRiskyWanted && !isStream && safe) });
     onDone();
   };
   const { offsets, since, until, states, without_polls: _, ...search } = kept;
