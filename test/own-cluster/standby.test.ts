@@ -3,7 +3,7 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect, type GetMessage } from 'amqplib';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
@@ -26,10 +26,10 @@ async function failOverWith(env: NodeJS.ProcessEnv, standby: string, ...more: st
 }
 
 /** Waits until the standby has everything until now. Returns the time until which it has everything. */
-const followed = (site: string, standby: string): Promise<string> => {
+const followed = (site: string, standby: string, nodes = cluster): Promise<string> => {
   const now = new Date().toISOString();
   return eventually('the standby to have everything', async () => {
-    const row = (await cluster.ask(listedStandbys, site)).find(({ name }) => name === standby);
+    const row = (await nodes.ask(listedStandbys, site)).find(({ name }) => name === standby);
     return row?.state === 'ready' && row.has_everything_until! > now ? row.has_everything_until! : undefined;
   });
 };
@@ -130,4 +130,45 @@ it('leaves the primary running beside a copy, returns to the time before a wrong
   expect((await (await other.createChannel()).checkQueue('jobs')).messageCount).toBe(MESSAGES - 1);
   await other.close();
   expect(await state(standby)).toBe('paused');
+});
+
+it('a switchover waits for the job of a node that stops, and the standby does not deliver it again', async () => {
+  const own = await ServerCluster.start({ nodes: 3, nodesMax: 4, configuration: 'stopTimeoutMs: 10m' });
+  onTestFinished(() => own.stop());
+  const standby = own.addNode('standby: true');
+  const worker = await connect(own.url('warren-0'));
+  const channel = await worker.on('error', () => {}).createConfirmChannel();
+  await channel.assertQueue('mails');
+  for (const body of ['running', 'waiting']) channel.sendToQueue('mails', Buffer.from(body));
+  await channel.waitForConfirms();
+  const job = (await channel.get('mails')) as GetMessage;
+  await followed('warren-1', standby, own);
+  own.kill('warren-0', 'SIGTERM');
+  await eventually('the wait', () =>
+    readFileSync(own.logFile('warren-0'), 'utf8').includes('waiting for running jobs'),
+  );
+
+  const words = [
+    'cluster',
+    'switchover',
+    standby,
+    '--wait',
+    '60s',
+    '--address',
+    `127.0.0.1:${own.node('warren-1').grpc}`,
+  ];
+  const switched = promisify(execFile)(process.execPath, [PROGRAM, ...words]);
+  await eventually('the first step', async () =>
+    JSON.stringify(await own.status('warren-1')).includes('has stopped deliveries'),
+  );
+  channel.ack(job);
+  expect((await switched).stdout).toContain(`${standby} has everything, and is promoted`);
+  await own.serving(standby);
+  const other = await connect(own.url(standby));
+  const next = await (await other.createChannel()).get('mails');
+  expect(next).toMatchObject({ content: Buffer.from('waiting'), fields: { messageCount: 0 } });
+  await other.close();
+  await eventually('the former nodes to end', () =>
+    own.nodes.every(({ name, running }) => running === (name === standby)),
+  );
 });

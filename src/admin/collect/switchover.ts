@@ -180,7 +180,10 @@ export class SwitchoverCoordinator {
 
   async #refusal(standby: NodeId, name: string): Promise<string | undefined> {
     const { self, peers, calls, members } = this.#node;
-    const silent = this.#running().find(id => id !== self && peers.link(id) === undefined);
+    const findSilent = () => this.#running().find(id => id !== self && peers.link(id) === undefined);
+    // A stopping node exits after its last job, for which a switchover waits, too. Group 0 ends its incarnation a moment later.
+    if (findSilent() !== undefined) await until(this.#deps.clock, () => findSilent() === undefined, ANSWER);
+    const silent = findSilent();
     if (silent !== undefined) return `node ${this.#machine.members.get(silent)!.name} does not answer`;
     const state = (await calls.call(standby, 'standby-state', null, ANSWER.forMs)) as StandbyState | undefined;
     if (state === undefined) return `standby ${name} does not answer`;
