@@ -1,3 +1,4 @@
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,6 +8,7 @@ import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { PROGRAM } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const PASSWORD = 's3cret@/?';
@@ -230,4 +232,22 @@ it('names the messages that wait for a time, and says when it is safe to finish'
       /only when they are due.*\n +queue 'orders' in vhost 'shop' \(1 delayed, the next until 2\S+Z\)\n +exchange 'later'/,
     );
   }
+});
+
+it('finish warns of queues whose TTL would start again, and moves nothing if it is interrupted then', async () => {
+  const far = new HttpTestClient(there.ports[0]!.management);
+  await far.ask('DELETE', '/api/exchanges/shop/later');
+  const words = [PROGRAM, 'migrate', 'finish', '--address', `127.0.0.1:${here.ports[0]!.grpc}`];
+  const finish = spawn(process.execPath, words);
+  const ended = once(finish, 'exit');
+  onTestFinished(() => void finish.kill());
+  let text = '';
+  for (const output of [finish.stdout, finish.stderr]) output.on('data', piece => (text += piece));
+  await eventually('the warning', () => text.includes('Ctrl+C') || finish.exitCode !== null);
+  expect(text).toMatch(
+    /warning: the TTL of messages can start again\n.*\n +queue 'timer' in vhost 'shop' \(1 message, TTL 60 minutes\)\n.*Ctrl\+C leaves everything/,
+  );
+  finish.kill('SIGINT');
+  await ended;
+  expect(await far.get('/api/queues/shop/timer')).toMatchObject({ messages: 1, consumers: 0 });
 });

@@ -9,6 +9,7 @@ import { HttpTestClient } from '../clients/http-client.ts';
 import { checkHistory } from '../load/history-checker.ts';
 import { LoadedQueue } from '../load/loaded-queue.ts';
 import { eventually } from '../waiting.ts';
+import { clientOf } from './builds.ts';
 import { type ClusterNode, ServerCluster } from './warren-cluster.ts';
 
 /** A node of 0.4.0 that stops returns unseen messages unmarked. Only a single active consumer is sure to get them in order. */
@@ -31,7 +32,7 @@ interface Upgrade {
   readonly version: number;
 }
 
-/** Upgrades three nodes one at a time under load, rolls all of them back, upgrades them again, and finishes the upgrade. */
+/** Upgrades three nodes one at a time under load, rolls all of them back, upgrades them again, and finishes the upgrade. One job runs all the time. */
 export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Promise<void> {
   const programs = new Map<string, string>();
   const definitions = mkdtempSync(join(tmpdir(), 'warren-definitions-'));
@@ -43,6 +44,7 @@ export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Pr
   onTestFinished(() => one.stop());
   const nodes = one.nodes.map(({ name }) => name);
   const load = await LoadedQueue.start(one, LOAD);
+  const finishJob = await startJob(one, earlier);
   const runOn = async (node: string, program: string): Promise<void> => {
     programs.set(node, program);
     await one.stopNode(node, 'SIGTERM');
@@ -80,6 +82,7 @@ export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Pr
   await eventually('the definition that was left out', async () => (await lateBindings()).length === 1);
   // Reads the log from before and behind the change, and another node leads.
   await runOn(await one.leaderOf(LOAD.queue), later);
+  expect(await finishJob()).toEqual({ runs: 1, result: 'reserved and charged' });
   await load.drain(60_000);
   expect(checkHistory(load.history).examples).toEqual([]);
   expect(differences(one)).toBe(0);
@@ -96,6 +99,43 @@ export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Pr
   programs.set('warren-2', later);
   one.startNode('warren-2');
   await load.healthy();
+}
+
+/** Begins a job with the client of this program. Its worker has room for a second run. The returned function lets the job end. */
+async function startJob({ nodes }: ServerCluster, program: string): Promise<() => Promise<object>> {
+  const { connect } = await clientOf(program);
+  const client = await connect(
+    nodes.map(({ grpc }) => `127.0.0.1:${grpc}`),
+    { onError() {} },
+  );
+  const jobs = await client.jobs('leased');
+  let [runs, isReserved] = [0, false];
+  let goOn = (): void => {};
+  const upgrade = new Promise<void>(resolve => {
+    goOn = resolve;
+  });
+  onTestFinished(() => {
+    goOn();
+    return client.close();
+  });
+  jobs.work(
+    async (_, { step }) => {
+      runs++;
+      const before = await step('reserve', () => 'reserved');
+      isReserved = true;
+      await upgrade;
+      return `${before} and ${await step('charge', () => 'charged')}`;
+    },
+    { concurrency: 2 },
+  );
+  await jobs.publish({}, { id: 'long' });
+  await eventually('the job to run', () => isReserved);
+  return async () => {
+    goOn();
+    const result = await jobs.job('long').result();
+    await client.close();
+    return { runs, result };
+  };
 }
 
 /** Returns what the command prints on standard error: one sentence, or nothing. */
