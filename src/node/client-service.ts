@@ -95,6 +95,9 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       displaceElsewhere: client => namedClients.displaceElsewhere(client),
       tellRequest: request => void cluster.calls.all(EVENT_REQUEST, request, cluster.peers.nodes()),
       streamOffsets: stream => questions.ask('stream-places', stream, { timesMs: [] }),
+      offsetsAround: async (stream, timeMs) =>
+        (await questions.ask('stream-places', stream, { timesMs: [timeMs, timeMs], isRange: true }))?.since,
+      agreedMs: () => cluster.members.wallMs(),
       streamTrouble: ({ queue, text }) => logger.error({ queue }, text),
       giveBackElsewhere: queue => questions.lists.giveBack(queue),
       wallMs: () => clock.wallMs(),

@@ -21,7 +21,7 @@ import {
   whole,
 } from '../values/checks.ts';
 import { errorInfoOf, toWarrenError, type WarrenError } from '../values/errors.ts';
-import { toFields, type Value } from '../values/fields.ts';
+import { toFields } from '../values/fields.ts';
 import { type BrokerAccess, Cancellations } from './cancellations.ts';
 import { Hold, type Holder } from './hold.ts';
 import { type Break, Lease } from './lease.ts';
@@ -135,6 +135,8 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
   #waiting: { readonly resolve: (result: Result) => void; readonly reject: (error: WarrenError) => void }[] = [];
   /** The next offset to read from a stream after a reconnect. */
   #nextOffset: number | undefined;
+  /** The broker's time, in milliseconds since 1970, by which all messages before `#nextOffset` had arrived. 0: it is unknown. */
+  #lastArrivalMs = 0n;
   #hasRead = false;
   #pauseMs = PAUSE_MIN_MS;
   #state: 'new' | 'open' | 'stopping' | 'closed' = 'new';
@@ -336,7 +338,10 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
 
   #handOut(): Result {
     const message = this.#messages.shift()!;
-    if (message.offset !== undefined) this.#nextOffset = message.offset + 1;
+    if (message.offset !== undefined) {
+      this.#nextOffset = message.offset + 1;
+      this.#lastArrivalMs = Message.arrivalMs(message);
+    }
     this.#hasRead = true;
     return { done: false, value: message };
   }
@@ -375,10 +380,13 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     this.#progress?.();
   }
 
+  /** The offset at which a reader continues. For a time, `opened` may name an offset before the first message. */
+  get #resumedOffset(): number | undefined {
+    return typeof this.#options.from === 'object' && !this.#hasRead ? undefined : this.#nextOffset;
+  }
+
   #request() {
     const { exclusive = false, priority, consumerTimeoutMs, from, name = '' } = this.#options;
-    // For a time, `opened` may name an offset before the first message.
-    const begin: Value | undefined = typeof from === 'object' && !this.#hasRead ? from : (this.#nextOffset ?? from);
     return {
       queue: this.#queue,
       consumerTag: name,
@@ -388,8 +396,9 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
         'x-priority': priority,
         'x-release': this.#link.release,
         'x-consumer-timeout': consumerTimeoutMs,
-        'x-stream-offset': begin,
+        'x-stream-offset': this.#resumedOffset ?? from,
       }),
+      lastArrivalMs: this.#lastArrivalMs,
       responseBytesMax: RESPONSE_BYTES_MAX,
       ...(this.#lease && { lease: this.#lease.secret, keepsLeaseAtTimeout: true }),
     };
@@ -428,14 +437,24 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
     if (this.#hasMatch) handOutInTurn(this.#handOutToWaiting);
   }
 
-  #opened(holder: Holder, { consumerId = '', takesSettles, streamOffset, ...terms }: ConsumeOpened): void {
+  #opened(holder: Holder, { consumerId = '', takesSettles, streamOffset, timeMs, ...terms }: ConsumeOpened): void {
     holder.cancellations.consumerName = consumerId;
     this.#takesSettles = takesSettles;
-    if (streamOffset !== undefined) this.#nextOffset = Number(streamOffset);
+    if (streamOffset !== undefined) this.#beganAt(Number(streamOffset), timeMs);
     if (terms.leaseTimeoutMs === undefined) this.#lease = undefined;
     if (this.#lease === undefined) return;
     this.#lease.timeoutMs = Number(terms.leaseTimeoutMs);
     if (!terms.leasePending) this.#lease.grant();
+  }
+
+  #beganAt(offset: number, timeMs: bigint): void {
+    const asked = this.#resumedOffset ?? offset;
+    if (offset < asked)
+      this.#link.notices.warn(
+        `stream '${this.#queue}' has lost messages, so a reader continues at offset ${offset} instead of ${asked}`,
+      );
+    this.#nextOffset = offset;
+    this.#lastArrivalMs ||= timeMs;
   }
 
   /** Settlements and progress go over the stream while it works, and then by its lease. */

@@ -47,6 +47,7 @@ export class Message {
   readonly #message: WireMessage;
   readonly #hold: Hold;
   readonly #warn: Warn;
+  readonly #arrivalMs: bigint;
   #progress: Progress | undefined;
   /** True if the message may have been delivered before, to this or another consumer. */
   readonly redelivered: boolean;
@@ -55,13 +56,19 @@ export class Message {
   /** The position of the message in a stream queue. It is undefined for other queues. */
   readonly offset: number | undefined;
 
-  constructor({ message, redelivered, deliveryCount, streamOffset }: Delivery, hold: Hold, warn: Warn) {
+  constructor({ message, redelivered, deliveryCount, streamOffset, arrivalMs = 0n }: Delivery, hold: Hold, warn: Warn) {
     this.#warn = warn;
     this.#message = message!;
     this.#hold = hold;
+    this.#arrivalMs = arrivalMs;
     this.redelivered = redelivered;
     this.failures = deliveryCount;
     this.offset = streamOffset === undefined ? undefined : Number(streamOffset);
+  }
+
+  /** Internal to the client: when the message arrived in its stream, in milliseconds since 1970. It is 0 if the node does not say. */
+  static arrivalMs(message: Message): bigint {
+    return message.#arrivalMs;
   }
 
   /** Internal to the client: lets a worker settle the message. */

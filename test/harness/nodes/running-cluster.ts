@@ -100,10 +100,15 @@ export class RunningCluster {
     return new RunningCluster(nodes, opened, memory, warnings, clock, settings, directory, offset);
   }
 
-  /** Disconnects all clients, and starts a node again with some other settings. It gets other ports. */
-  async restart(node: number, options: Readonly<Record<string, unknown>>): Promise<void> {
+  /** Disconnects all clients, and starts a node again with some other settings. It gets other ports. `change` gets its data directory in between. */
+  async restart(
+    node: number,
+    options: Readonly<Record<string, unknown>>,
+    change?: (directory: string) => void,
+  ): Promise<void> {
     await Promise.all(this.#clients.splice(0).map(left));
     await this.nodes[node]!.end();
+    change?.(this.#settings[node]!.dataDir as string);
     this.nodes[node] = await startNode(
       { ...this.#settings[node], ...options },
       this.clock,
