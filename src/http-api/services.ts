@@ -73,9 +73,9 @@ export type ReplayCount = {
   readonly messages: number;
   /** The numbers of these messages by the current state of their jobs. Present only if the queue has `x-track`. */
   readonly states?: Readonly<Record<string, number>>;
-  /** The number of messages that are left out, because the queue no longer knows the state of their jobs. */
-  /** The moment of `states`, for the field `states_at` of later requests. It is not a time of day. */
+  /** The moment at which `states` was counted, to be sent as `states_at` in later requests. It is not a time of day. */
   readonly states_at?: number;
+  /** The number of messages that are left out, because the queue no longer knows the state of their jobs. */
   readonly undecided?: number;
   /**
    * The maximum number of messages that may lie just outside `since` or `until`, because arrival times are approximate. Present only on
