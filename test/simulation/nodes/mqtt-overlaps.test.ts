@@ -143,6 +143,9 @@ it.each(
     await world.until('SUBACK', () => next.all('suback').length > 0);
     next.drop();
   }
+  // If the link has ended in the stall, the node has not heard of the takeover, and keeps the old connection until its socket closes.
+  await world.run(500);
+  ending.drop();
   await pay('payment');
   await world.run(2_000);
   expect(next.all('disconnect')).toEqual([]);
