@@ -12,12 +12,12 @@ import { startRedis } from './peers/redis-peer.ts';
  *
  *   npm run bench -- jobs [--peers one,bullmq,three,celery,rabbitmq --habits 'call:1 call:100' --seconds 4 --rounds 2 --turns 1]
  *
- * `one` and `three` are numbers of nodes; the peer `before` has three nodes and the client of the built checkout in `--before`.
+ * `one` and `three` are numbers of nodes. `one-before`, `three-before` and `celery-before` use the built checkout in `--before`.
  * `--celery-habits 'delay and get,chord of 5'` measures only these calls of Celery.
  * Redis is Debian's, and syncs each write. `--python` must have Celery 5.5 or later, and redis.
  */
 const HABITS =
-  'add:1 add:100 work:1 work:100 call:1 void:1 slow:1 call:100 void:100 paced:500 status:1 status:100 waiting:5000';
+  'add:1 add:100 work:1 work:100 call:1 void:1 slow:1 call:100 void:100 paced:500 status:1 status:100 busy:1000 waiting:5000';
 const { values } = parseArgs({
   options: {
     peers: { type: 'string', default: 'one,bullmq,three,celery,rabbitmq' },
@@ -65,18 +65,21 @@ const jobApi = (count: number, checkout = ROOT): Promise<void> =>
       nodes.map(({ pid }) => pid).join(),
     ]),
   );
-const celery = (env: object): Promise<void> =>
+const celery = (env: object, checkout = ROOT): Promise<void> =>
   run(values.python, 'celery_habits.py', [], {
-    PYTHONPATH: join(ROOT, 'integrations/celery/src'),
+    PYTHONPATH: join(checkout, 'integrations/celery/src'),
     HABITS: values['celery-habits'],
     PYTHONDONTWRITEBYTECODE: '1',
     ...env,
   });
+const celeryWithWarren = (checkout = ROOT): Promise<void> =>
+  using(warren(3, checkout), cluster => celery({ BROKER: cluster.url('warren-0') }, checkout));
 
 const PEERS: Readonly<Record<string, () => Promise<void>>> = {
   one: () => jobApi(1),
   three: () => jobApi(3),
-  before: () => jobApi(3, resolve(values.before)),
+  'one-before': () => jobApi(1, resolve(values.before)),
+  'three-before': () => jobApi(3, resolve(values.before)),
   bullmq: () => {
     // The command installs BullMQ, and ends with its folder.
     const folder = WORKER_PROGRAMS.find(({ name }) => name === 'BullMQ')!
@@ -86,7 +89,8 @@ const PEERS: Readonly<Record<string, () => Promise<void>>> = {
       run(process.execPath, 'job-habits.mjs', [folder, 'bullmq', new URL(url).host, `${pid}`]),
     );
   },
-  celery: () => using(warren(3), cluster => celery({ BROKER: cluster.url('warren-0') })),
+  celery: () => celeryWithWarren(),
+  'celery-before': () => celeryWithWarren(resolve(values.before)),
   rabbitmq: () =>
     using(redis(), results => using(startRabbitMq(), ({ url }) => celery({ BROKER: url, RESULTS: results.url }))),
 };

@@ -76,6 +76,12 @@ async function measured(run) {
   const each = us => Math.round(us / count);
   return `${Math.round((count * 1000) / (performance.now() - at))}/s cpu ${each(user + system)} + ${each(serverUs() - server)} us${more}`;
 }
+async function addAtRate(jobs, rate) {
+  const added = [];
+  for (const began = performance.now(); added.length < SECS * rate; await sleep(1))
+    while (added.length < ((performance.now() - began) * rate) / 1000) added.push(jobs.add());
+  return { count: (await Promise.all(added)).length };
+}
 const RUNS = {
   add: (jobs, lanes) => measured(() => repeat(lanes, jobs.add)),
   async work(jobs, lanes) {
@@ -106,12 +112,7 @@ const RUNS = {
   /** Jobs without a result at this rate per second. No call waits for them. */
   async paced(jobs, rate) {
     const worker = jobs.work(() => {}, 10);
-    const line = await measured(async () => {
-      const added = [];
-      for (const began = performance.now(); added.length < SECS * rate; await sleep(1))
-        while (added.length < ((performance.now() - began) * rate) / 1000) added.push(jobs.add());
-      return { count: (await Promise.all(added)).length };
-    });
+    const line = await measured(() => addAtRate(jobs, rate));
     return worker.stop().then(() => line);
   },
   /** Single calls, while the program also waits for this many jobs that are due in an hour. */
@@ -133,6 +134,11 @@ const RUNS = {
     const added = await inLanes(100, jobs.add);
     let next = 0;
     return measured(() => repeat(lanes, () => jobs.status(added[next++ % 100])));
+  },
+  /** Single reads of states, while the program publishes jobs to the same queue at this rate per second. */
+  async busy(jobs, rate) {
+    const [line] = await Promise.all([RUNS.status(jobs, 1), addAtRate(jobs, rate)]);
+    return line;
   },
 };
 
