@@ -11,6 +11,7 @@ import type { Request } from '../broker/service/broker-events.ts';
 import { BrokerService } from '../broker/service/broker-service.ts';
 import type { Tracer } from '../broker/spans/tracer.ts';
 import type { NodeSession } from '../cluster/node-session/node-session.ts';
+import { TOLERANCE_MS } from '../cluster/shard/shard-time.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { checkBroker } from '../services/broker-check.ts';
@@ -97,7 +98,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       streamOffsets: stream => questions.ask('stream-places', stream, { timesMs: [] }),
       offsetsAround: async (stream, timeMs) =>
         (await questions.ask('stream-places', stream, { timesMs: [timeMs, timeMs], isRange: true }))?.since,
-      agreedMs: () => cluster.members.wallMs(),
+      arrivedByMs: () => cluster.members.latestWallMs() + TOLERANCE_MS,
       streamTrouble: ({ queue, text }) => logger.error({ queue }, text),
       giveBackElsewhere: queue => questions.lists.giveBack(queue),
       wallMs: () => clock.wallMs(),

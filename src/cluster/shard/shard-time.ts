@@ -22,7 +22,7 @@ import { type DayOffset, LAG_MAX_MS, LAG_STEP_MS, SLOWING } from '../../queue/co
  */
 
 /** Wall clocks that go back by less are ignored, and smaller changes are not reported. */
-const TOLERANCE_MS = 50;
+export const TOLERANCE_MS = 50;
 /** The assumed part of the lag that a leader which never told its time has not recorded. */
 const UNRECORDED_MS = 3;
 /** The assumed lag of such a leader if its entries have no offset. */
