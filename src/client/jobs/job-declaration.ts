@@ -34,7 +34,7 @@ export interface JobSettings
   readonly track?: string;
   /** The maximum number of ended jobs whose states and results are kept. The oldest are deleted first. Default: 100,000. */
   readonly trackMax?: number;
-  /** The deduplication window in milliseconds, up to 7 days: within it, a second job with the same id is dropped. Default: one day. */
+  /** How long after the publish of a job another one with the same id is dropped, in milliseconds. At most 7 days. Default: one day. */
   readonly cacheTtlMs?: number;
   /** The maximum number of job ids that the queue remembers for deduplication. Default: 100,000. */
   readonly cacheSize?: number;

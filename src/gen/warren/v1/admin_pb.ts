@@ -4662,7 +4662,7 @@ export type StartReplayRequest = Message<"warren.v1.StartReplayRequest"> & {
   to?: string;
 
   /**
-   * The conditions that the messages must meet. If it is absent, all messages that are stored now are copied.
+   * Selects the messages to copy. Absent means all that the stream queue, or the history of the queue, holds now.
    *
    * @generated from field: warren.v1.HistoryChoice choice = 4;
    */
@@ -6023,7 +6023,8 @@ export const ReadDeadLettersRequestSchema: GenMessage<ReadDeadLettersRequest> = 
   messageDesc(file_warren_v1_admin, 142);
 
 /**
- * Where dead letters in a backup come from, and where they are going.
+ * The source queue and the dead-letter exchange of messages that were dead-lettered, but had not reached their target
+ * queue when the backup was made.
  *
  * @generated from message warren.v1.DeadLetterSource
  */
