@@ -81,7 +81,7 @@ const HEADINGS: Readonly<Record<PlanStage, string>> = {
   left: 'Not moved',
   client: 'Declared again by its client',
 };
-/** Measured with one shovel, messages of 1 KiB and a busy machine of two cores (`npm run bench -- shovels`). */
+/** A cautious estimate for one shovel and messages of 1 KiB; `npm run bench -- shovels` measures the rate. */
 const MESSAGES_PER_SECOND = 2_000;
 const BYTES_PER_SECOND = MESSAGES_PER_SECOND * 1_024;
 const MINUTE_SECONDS = 60;
