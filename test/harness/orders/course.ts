@@ -243,7 +243,10 @@ export class Course {
   /** `isHeld`: an attempt waits for the bank, so no other one is on its way to a worker. */
   async #cancel(isHeld = false): Promise<void> {
     const { operator, shop } = this.#world;
-    if (this.order.revokes) await shop.call('revoke', this.#id, this.order.victim.queue);
+    // The control queues of workers die with their node, so the broadcast can be refused. The cancellation must hold all the same.
+    const unlessDisturbed = (error: Error) =>
+      (this.#isDisturbed && /MessageNacked/.test(error.message)) || Promise.reject(error);
+    if (this.order.revokes) await shop.call('revoke', this.#id, this.order.victim.queue).catch(unlessDisturbed);
     const states = await operator.states(this.#id, this.order.revokes ? 'GET' : 'DELETE');
     const mayBeOnItsWay = !isHeld && states.some(({ state }) => state === 'running');
     this.#deliveredMax = this.#account.begun + Number(mayBeOnItsWay) + Number(this.#isDisturbed);
