@@ -3,6 +3,7 @@ import type { Broker } from '../../broker/port/broker.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { OutputPool } from '../../lib/memory-pool.ts';
+import { LEASE_MS } from '../../message/job-lease.ts';
 import type { ClientConnection, Peer } from '../socket/client-connections.ts';
 import { type ClientProtocol, ClientSocket, type ClientStream, type DeliveryMarks } from '../socket/client-socket.ts';
 import { KeepAlive } from '../socket/keep-alive.ts';
@@ -139,7 +140,8 @@ export class AmqpConnection implements ConnectionHost, ClientProtocol, ClientCon
   /** Ends the connection of a client that does not send or read, without informing it. */
   abort(reason: string): void {
     this.#log({ connection: this.#peerAddress, user: this.#machine.user }, `connection ended: ${reason}`);
-    this.#machine.lost();
+    // The client may live, and learns of its lease only when it asks.
+    this.#machine.lost(LEASE_MS);
     this.#socket.destroy();
   }
 
