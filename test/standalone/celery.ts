@@ -112,6 +112,7 @@ await runAcceptance('The package for Celery', async () => {
           await test(name, python, ['returned']),
           await test(name, python, ['redriven']),
           await test(name, python, ['workers']),
+          await test(name, python, ['leased']),
         ]
       : []),
   ];

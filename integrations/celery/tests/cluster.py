@@ -2,10 +2,13 @@
 
 import json
 import os
+import re
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import uuid
 from contextlib import contextmanager, suppress
@@ -62,27 +65,75 @@ class Vhost:
     def states(self, message_id):
         return administer("GET", "warren", "messages", self.name, message_id)["states"]
 
+    def renew(self, deliveries):
+        api = Api(Celery(broker=self.urls, set_as_current=False))
+        status, answer = api.ask("POST", path_of("warren", "leases", self.name), {"deliveries": deliveries})
+        assert status == 200 and len(answer["leased"]) == len(deliveries), (status, answer)
 
-def until(what, check):
+
+class Proxy:
+    """Another address of a node. After `hang`, it accepts connections and bytes, and answers nothing, until `cut`."""
+
+    def __init__(self, stack, port):
+        self._stack, self._port = stack, port
+        self._server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        self._sockets, self._passed = [], []
+        self._hangs = threading.Event()
+        self.hang = self._hangs.set
+        self.address = f"127.0.0.1:{self._server.getsockname()[1]}"
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def cut(self):
+        sockets, self._sockets = self._sockets, []
+        for one in sockets:
+            with suppress(OSError):
+                one.shutdown(socket.SHUT_RDWR)
+        self._hangs.clear()
+
+    def receipts(self):
+        """The receipts of the deliveries from the queue `celery`."""
+        return re.findall(r"(?s)x-receiptS.{4}([\w.-]+\.celery)", b"".join(self._passed).decode("latin-1"))
+
+    def _accept(self):
+        with suppress(OSError):
+            while True:
+                client = self._stack.enter_context(self._server.accept()[0])
+                node = self._stack.enter_context(socket.create_connection(("127.0.0.1", self._port)))
+                self._sockets += [client, node]
+                for ends in (client, node), (node, client):
+                    threading.Thread(target=self._copy, args=ends, daemon=True).start()
+
+    def _copy(self, source, target):
+        with suppress(OSError):
+            while data := source.recv(65_536):
+                if not self._hangs.is_set():
+                    self._passed.append(data)
+                    target.sendall(data)
+        with suppress(OSError):
+            if not self._hangs.is_set():
+                target.shutdown(socket.SHUT_RDWR)
+
+
+def until(what, check, seconds=LIMIT_SECONDS):
     """Returns the first true value of `check`."""
-    end = time.monotonic() + LIMIT_SECONDS
+    end = time.monotonic() + seconds
     while not (value := check()):
-        assert time.monotonic() < end, f"no {what} within {LIMIT_SECONDS} seconds"
+        assert time.monotonic() < end, f"no {what} within {seconds} seconds"
         time.sleep(0.05)
     return value
 
 
 @contextmanager
-def worker(settings, processes=2, pool="prefork", package=None):
+def worker(settings, processes=2, pool="prefork", package=None, more=()):
     """Runs a worker of `shop.make_app(settings)`, and kills it at the end. Its log is printed after a failure.
 
-    `package` is the folder with another release of `warren_celery`.
+    `package` is the folder with another release of `warren_celery`. `more` has further options.
     """
     environment = {**os.environ, "C_FORCE_ROOT": "1", "SHOP_SETTINGS": json.dumps(settings)}
     if package:
         environment["PYTHONPATH"] = package
     options = ["-P", pool, "-c", str(processes), "-n", f"{uuid.uuid4()}@test", "--without-mingle", "--without-gossip"]
-    command = [sys.executable, "-m", "celery", "-A", "shop:app", "worker", *options]
+    command = [sys.executable, "-m", "celery", "-A", "shop:app", "worker", *options, *more]
     with tempfile.TemporaryFile() as log:
         folder = Path(__file__).parent
         process = subprocess.Popen(command, cwd=folder, env=environment, stdout=log, stderr=log, start_new_session=True)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from celery import Celery, Task, group
 from celery.exceptions import Reject
+from celery.worker.request import Request
 from kombu import Queue
 
 import warren_celery
@@ -30,6 +31,13 @@ class Careless(Task):
 
     def on_success(self, *_):
         raise OSError("the metrics are down")
+
+
+class Forgetful(Request):
+    def acknowledge(self):
+        if "is forgotten" in self.args:
+            raise OSError("the metrics are down")
+        super().acknowledge()
 
 
 class Unspeakable(Exception):
@@ -62,7 +70,7 @@ def error_named(name):
 
 
 def make_app(settings):
-    """`queues` and `send_seconds` are no settings of Celery."""
+    """`queues`, `send_seconds` and `leases` are no settings of Celery."""
     app = Celery("shop", set_as_current=False)
     queues = [
         Queue(name, no_declare=True) for name in settings.get("queues", [settings.get("task_default_queue", "celery")])
@@ -70,7 +78,7 @@ def make_app(settings):
     if "send_seconds" in settings:
         warren_celery.attempts.SEND_SECONDS = settings["send_seconds"]
     app.conf.update({"task_queues": queues, "result_chord_retry_interval": 0.2, **settings})
-    warren_celery.setup(app)
+    warren_celery.setup(app, **({"leases": True} if settings.get("leases") else {}))
 
     def task(**options):
         return lambda function: app.task(name=function.__name__, shared=False, **options)(function)
@@ -220,6 +228,25 @@ def make_app(settings):
         if retries:
             raise self.retry(countdown=0)
         return "report"
+
+    @task(bind=True)
+    def held(self, file, end):
+        """Notes its process, and ends when a second file exists."""
+        if self.request.retries:
+            return "retried"
+        note(file, os.getpid())
+        while not Path(f"{file}.go").exists():
+            time.sleep(0.02)
+        if end == "raises":
+            raise ValueError("the card has expired")
+        if end == "retries":
+            raise self.retry(countdown=0)
+        return "returned"
+
+    @task()
+    def poison(file):
+        note(file, "begun")
+        os.killpg(0, signal.SIGKILL)
 
     @task(base=Task)
     def reject():

@@ -12,12 +12,13 @@ from billiard import common, pool, process, queues
 from celery.app import base, trace
 from celery.backends import base as backends
 from celery.backends import redis
-from celery.concurrency import asynpool, prefork
+from celery.concurrency import asynpool, prefork, thread
 from celery.result import AsyncResult, ResultSet
 from celery.worker import request, state
 from celery.worker.consumer import consumer
 from kombu import Connection, Producer
 from kombu.asynchronous import Hub
+from kombu.asynchronous.timer import Timer
 
 import warren_celery
 from warren_celery import internals
@@ -28,6 +29,8 @@ PARTS = [
     (consumer, "build_tracer", (5, 2)),
     (consumer.Consumer, "_pending_operations on_connection_error_after_connected", (5, 2)),
     (consumer.Consumer, "on_unknown_task on_invalid_task on_unknown_message on_decode_error", (5, 2)),
+    (consumer.Consumer, "call_soon create_task_handler shutdown", (5, 2)),
+    (consumer.Consumer, "_restore_prefetch_count_after_connection_restart", (5, 3)),
     (base, "detect_quorum_queues", (5, 5)),
     (backends.Backend, "_store_result _get_task_meta_for _forget _get_result_meta _ensure_not_eager", (5, 2)),
     (backends.Backend, "_save_group _restore_group _delete_group", (5, 2)),
@@ -37,19 +40,22 @@ PARTS = [
     (AsyncResult, "_cache _maybe_set_cache", (5, 2)),
     (ResultSet, "_failed_join_report", (5, 2)),
     (request.Request, "_context _announce_revoked _already_revoked", (5, 2)),
-    (state, "revoked", (5, 2)),
+    (state, "revoked task_ready requests reserved_requests", (5, 2)),
     (state, "revoked_stamps", (5, 3)),
-    (prefork.TaskPool, "_pool flush", (5, 2)),
+    (prefork.TaskPool, "_pool flush apply_async", (5, 2)),
+    (thread.ApplyResult, "f", (5, 2)),
+    (asynpool.AsynPool, "_on_soft_timeout _on_hard_timeout maintain_pool outbound_buffer _busy_workers", (5, 2)),
     (asynpool.ResultHandler, "_flush_outqueue", (5, 2)),
     (pool.Pool, "_cache _result_handler", (5, 2)),
-    (pool.ApplyResult, "_write_to _accepted", (5, 2)),
+    (pool.ApplyResult, "_write_to _accepted _job _cache", (5, 2)),
     (process.BaseProcess, "_is_alive", (5, 2)),
     (queues._SimpleQueue, "_reader", (5, 2)),
     (common, "_should_have_exited", (5, 2)),
     (Producer, "_publish", (5, 2)),
     (Connection, "_connection", (5, 2)),
     (Hub, "_ready", (5, 2)),
-    (amqp.Channel, "_do_revive _confirm_selected send_method", (5, 2)),
+    (Timer, "clear queue enter_at", (5, 2)),
+    (amqp.Channel, "_do_revive _confirm_selected send_method basic_consume", (5, 2)),
     (amqp.Connection, "drain_events frame_writer Transport", (5, 2)),
 ]
 NAMED = {name for _, names, _ in PARTS for name in names.split()}

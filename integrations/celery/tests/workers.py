@@ -1,46 +1,17 @@
 """No task, refusal or node ends or hangs a worker, and its warm shutdown acknowledges each task when it ends."""
 
 import builtins
-import socket
-import threading
 import time
-from contextlib import suppress
 from pathlib import Path
 
 from celery import Celery
-from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until, worker
+from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, Proxy, administer, until, worker
 from scene import Scene
 from shop import lines
 
 import warren_celery
 
 ERRORS = [name for name, one in vars(builtins).items() if isinstance(one, type) and issubclass(one, BaseException)]
-
-
-class HangingNode:
-    """Another address of a node. After `hang`, it accepts connections and bytes, and answers nothing."""
-
-    def __init__(self, stack):
-        self._stack = stack
-        self._server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-        self._hangs = threading.Event()
-        self.hang = self._hangs.set
-        self.address = f"127.0.0.1:{self._server.getsockname()[1]}"
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def _accept(self):
-        with suppress(OSError):
-            while True:
-                client = self._stack.enter_context(self._server.accept()[0])
-                node = self._stack.enter_context(socket.create_connection(("127.0.0.1", CLUSTER["amqp"][0])))
-                for ends in (client, node), (node, client):
-                    threading.Thread(target=self._copy, args=ends, daemon=True).start()
-
-    def _copy(self, source, target):
-        with suppress(OSError):
-            while data := source.recv(65_536):
-                if not self._hangs.is_set():
-                    target.sendall(data)
 
 
 class Workers(Scene):
@@ -97,7 +68,7 @@ class Workers(Scene):
 
     def test_a_worker_and_its_processes_leave_a_node_that_hangs(self):
         self.open()
-        node = HangingNode(self.stack)
+        node = Proxy(self.stack, CLUSTER["amqp"][0])
         api = f"warren_celery:Results+http://127.0.0.1:{CLUSTER['amqp'][0] + 10_000}"
         urls = [self.vhost.url("amqp", node.address), self.vhost.urls[1]]
         settings = {**self.settings, "broker_url": urls, "broker_heartbeat": 5, "result_backend": api}

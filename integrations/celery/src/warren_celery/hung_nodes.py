@@ -23,16 +23,16 @@ SILENCE_SECONDS = 30.0
 GREETING_SECONDS = 5.0
 
 
-def _cut(connection: Any) -> None:
+def cut_socket(sock: socket.socket) -> None:
     """Lets all further reads and writes fail at once. The copy of the socket bypasses TLS, whose close waits, too."""
-    with suppress(OSError), socket.fromfd(connection.sock.fileno(), socket.AF_INET, socket.SOCK_STREAM) as copy:
+    with suppress(OSError), socket.fromfd(sock.fileno(), socket.AF_INET, socket.SOCK_STREAM) as copy:
         copy.shutdown(socket.SHUT_RDWR)
 
 
 def cut(connection: Any) -> None:
     """For a connection of Kombu that is given up, so that its close does not wait for the node."""
     if inner := internals.open_connection(connection):
-        _cut(inner)
+        cut_socket(inner.sock)
 
 
 def _greets(connection: Any) -> bool:
@@ -43,7 +43,7 @@ def _greets(connection: Any) -> bool:
                 with transport.having_timeout(GREETING_SECONDS):
                     transport.read_frame()
             finally:
-                _cut(transport)
+                cut_socket(transport.sock)
     except OSError:
         return False
     return True
@@ -57,7 +57,7 @@ def _limit_waits(silence_seconds: float) -> None:
             with suppress(socket.timeout):
                 return original(connection, 2 * connection.heartbeat if connection.heartbeat else silence_seconds)
             if connection.heartbeat or not _greets(connection):
-                _cut(connection)
+                cut_socket(connection.sock)
                 raise RecoverableConnectionError(f"{connection.host} does not answer")
 
     internals.wrap_reading(read)

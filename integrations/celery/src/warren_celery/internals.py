@@ -18,6 +18,7 @@ from billiard.einfo import ExceptionInfo
 from celery import states
 from celery.app import base, trace
 from celery.backends import base as backends
+from celery.concurrency import prefork, thread
 from celery.worker import request, state
 from kombu import Producer
 
@@ -25,6 +26,8 @@ logger = logging.getLogger(__name__)
 
 # The newest release of Celery with which the tests have run.
 TESTED = (5, 6)
+# The releases with which the tests of leases have run.
+TESTED_WITH_LEASES = {(5, 2), (5, 3), (5, 4), (5, 5), (5, 6)}
 # A pool that stops looks for the results of all its processes within this time.
 ROUND_SECONDS = 0.1
 
@@ -213,7 +216,9 @@ def keep_sent_tasks(pool: Any) -> None:
         flush()
         jobs.update((key, job) for key, job in sent.items() if job._write_to._is_alive())
 
-    _wrap(pool, "flush", flush_unsent)
+    # `keep_running_jobs` does this, too.
+    if "has_warren" not in vars(pool):
+        _wrap(pool, "flush", flush_unsent)
 
 
 def read_results_promptly(pool: Any) -> None:
@@ -226,3 +231,123 @@ def read_results_promptly(pool: Any) -> None:
         return None
 
     _wrap(pool._pool._result_handler, "_flush_outqueue", read)
+
+
+# Leases
+
+
+def untested_for_leases(consumer: Any) -> str | None:
+    kind = type(consumer.pool)
+    if tuple(celery.VERSION[:2]) not in TESTED_WITH_LEASES:
+        return f"leases are not tested with Celery {celery.__version__}"
+    if kind not in (prefork.TaskPool, thread.TaskPool):
+        return f"leases are tested only with the pools prefork and threads, not with {kind.__module__}"
+    return None if consumer.hub else "leases are not tested without Celery's event loop"
+
+
+def wrap_consumer(consumer: Any, call_soon: Call, create_task_handler: Call, apply_async: Call) -> None:
+    """Celery passes each settlement to the first, gets the receiver of messages from the second, and starts each task
+    with the third. It copies them whenever it connects."""
+    _wrap(consumer, "call_soon", call_soon)
+    _wrap(consumer, "create_task_handler", create_task_handler)
+    _wrap(consumer.pool, "apply_async", apply_async)
+
+
+def raise_prefetch_in_loop(consumer: Any, may_raise: Callable[[], bool]) -> Callable[[], None]:
+    """After a reconnect, Celery lowers the prefetch by the running tasks, and raises it when a later task ends.
+
+    The thread of that task then reads the loop's socket. So the call is left to the loop. Returns the function that
+    raises the prefetch by one task. Celery 5.2 has none of this.
+    """
+    name, call_soon = "_restore_prefetch_count_after_connection_restart", consumer.call_soon
+    restore = getattr(consumer, name, None)
+
+    def in_loop(*_: Any) -> None:
+        if restore is not None:
+            call_soon(lambda: may_raise() and restore(None))
+
+    _wrap(consumer, name, in_loop)
+    return in_loop
+
+
+def after_shutdown(consumer: Any, call: Call) -> None:
+    """The pool and the connection have ended then. A cold shutdown does not send the signal `worker_shutdown`."""
+
+    def shutdown(original: Call) -> None:
+        try:
+            original()
+        finally:
+            call()
+
+    _wrap(consumer, "shutdown", shutdown)
+
+
+def add_consumer_arguments(channel: Any, added: dict[str, Any]) -> None:
+    """Also for the queues that a worker adds later."""
+
+    def consume(original: Call, *args: Any, arguments: dict[str, Any] | None = None, **options: Any) -> Any:
+        return original(*args, arguments={**(arguments or {}), **added}, **options)
+
+    _wrap(channel, "basic_consume", consume)
+
+
+def forget(request: Any) -> None:
+    """Removes a task that will not run from the worker's lists. A later delivery of it has the same id, and stays."""
+    if state.requests.get(request.id) is request:
+        state.task_ready(request)
+    state.reserved_requests.discard(request)
+
+
+def after_job(job: Any, call: Callable[[], None]) -> None:
+    """A job of the thread pool can end without any of its callbacks."""
+    if isinstance(job, thread.ApplyResult):
+        job.f.add_done_callback(lambda _: call())
+
+
+def withdraw(job: Any, request: Any) -> bool:
+    """Whether a job has not begun, and never will. Only for the loop's thread, after the pool was flushed."""
+    is_thread = isinstance(job, thread.ApplyResult)
+    is_withdrawn = job.f.cancel() if is_thread else not job.ready() and job._job not in job._cache
+    if is_withdrawn:
+        forget(request)
+    return bool(is_withdrawn)
+
+
+def keep_running_jobs(consumer: Any) -> None:
+    """After a reconnect, the prefork pool knows exactly the tasks that its processes have got, and their time limits.
+
+    It would forget each task whose process has not yet reported its start, and from Celery 5.3 to 5.5 also those that
+    run. It would take all processes for idle, so a new task could wait behind a long one. Celery clears all timers.
+    """
+    if not is_async_prefork(consumer.pool):
+        return
+    timer, pool = consumer.hub.timer, consumer.pool._pool
+    jobs = pool._cache
+
+    def flush_unsent(flush: Call) -> None:
+        # A cold shutdown has stopped the pool already.
+        if consumer.pool._pool is None:
+            flush()
+            return
+        # This reads the last results of processes that have exited, and takes their unread tasks back.
+        pool.maintain_pool()
+        unsent = set(pool.outbound_buffer)
+        sent = {key: job for key, job in jobs.items() if job._write_to and job not in unsent}
+        flush()
+        jobs.clear()
+        for key, job in sent.items():
+            is_alive = job._write_to._is_alive()
+            if not job.ready() and (is_alive or job._accepted):
+                jobs[key] = job
+            if not job.ready() and is_alive:
+                pool._busy_workers.add(job._write_to.inqW_fd)
+
+    def clear(original: Call) -> None:
+        kept = [one for one in timer.queue if one.entry.fun in (pool._on_soft_timeout, pool._on_hard_timeout)]
+        original()
+        for eta, priority, entry in kept:
+            timer.enter_at(entry, eta, priority)
+
+    consumer.pool.has_warren = True
+    _wrap(consumer.pool, "flush", flush_unsent)
+    _wrap(timer, "clear", clear)

@@ -1,0 +1,171 @@
+"""A running task outlasts the connection and the node of its worker, by a lease.
+
+This step connects Celery's consumer with `deliveries.py` and `renewals.py`. A lease must never outlive its task, so a
+delivery stays open only while Celery will still settle it:
+
+- When Celery leaves a connection, each task that the pool does not run is released, and never starts afterwards.
+- A task whose job has ended without a settlement is released.
+- Time limits go on, and the acknowledgement timeout of the queue ends the lease of a task that hangs.
+- A worker that exits releases everything.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from celery import Celery, bootsteps
+from celery.exceptions import ImproperlyConfigured, TaskRevokedError
+
+from . import internals
+from .api import Api, WarrenError
+from .deliveries import Lease, Link, delivery_of
+from .renewals import ANSWER_SECONDS, Renewals
+from .results import Results
+from .settings import is_amqp, name_connections
+
+logger = logging.getLogger(__name__)
+
+RECEIPT = "x-receipt"
+# A request tries each node at least once, and all of them for this time.
+OUTAGE_SECONDS = 1.0
+
+Call = Callable[..., Any]
+
+
+def _obstacle(consumer: Any) -> str | None:
+    """The reason why this worker can have no leases, whatever its HTTP requests get."""
+    connection = internals.open_connection(consumer.connection)
+    if connection is None or "warren_version" not in connection.server_properties:
+        return "the broker is not Warren"
+    if consumer.app.conf.worker_cancel_long_running_tasks_on_connection_loss:
+        return "worker_cancel_long_running_tasks_on_connection_loss is set"
+    if consumer.connection.login_method == "EXTERNAL":
+        return "a renewal needs a password, and the worker logs in with a certificate"
+    return None
+
+
+class KeepingTasks(bootsteps.StartStopStep):
+    requires = ("celery.worker.consumer.tasks:Tasks",)
+
+    def __init__(self, consumer: Any, **options: Any) -> None:
+        super().__init__(consumer, **options)
+        self._renewals: Renewals | None = None
+        self._link: Link | None = None
+        self._warnings: set[str | None] = set()
+        self._untested = internals.untested_for_leases(consumer)
+        if self._untested:
+            return
+        self._call_soon = consumer.call_soon
+        if is_amqp(consumer.app.conf.broker_read_url):
+            name_connections(consumer.app.conf, consumer.hostname)
+        self._raise_prefetch = internals.raise_prefetch_in_loop(consumer, self._is_consuming)
+        internals.wrap_consumer(consumer, self._settle_at_once, self._create_handler, self._start_if_open)
+
+    def start(self, consumer: Any) -> None:
+        self._link = None
+        obstacle = self._untested or _obstacle(consumer)
+        try:
+            renewals = None if obstacle else self._reach_renewals(consumer)
+        except (WarrenError, ImproperlyConfigured, OSError, ValueError) as error:
+            self._warn("renewals fail", f": {error}")
+            return
+        if renewals is None:
+            self._warn(obstacle)
+            return
+        internals.add_consumer_arguments(consumer.task_consumer.channel, {"x-lease": True})
+        self._link = Link(consumer, self._call_soon, renewals.wake)
+        renewals.add(self._link)
+
+    def _reach_renewals(self, consumer: Any) -> Renewals:
+        """A lease that the worker cannot renew would only delay its tasks, so the first one needs an answer."""
+        app = consumer.app
+        url = app.backend.url if isinstance(app.backend, Results) else None
+        renewals = self._renewals or Renewals(Api(app, url, OUTAGE_SECONDS, ANSWER_SECONDS))
+        renewals.api.use_login_of(consumer.connection)
+        if self._renewals is None:
+            renewals.post([], ask=True)
+            self._renewals = renewals
+            internals.keep_running_jobs(consumer)
+            internals.after_shutdown(consumer, renewals.end)
+        return renewals
+
+    def _warn(self, why: str | None, detail: str = "") -> None:
+        if why not in self._warnings:
+            logger.warning("Tasks have no lease, so they run again if the connection is lost: %s%s.", why, detail)
+        self._warnings.add(why)
+
+    def _is_consuming(self) -> bool:
+        if (link := self._link) is None:
+            return True
+        link.check_socket()
+        return not link.is_left and link.lost_at is None
+
+    def _settle_at_once(self, call_soon: Call, call: Call, *args: Any, **kwargs: Any) -> Any:
+        delivery = delivery_of(getattr(call, "__self__", None))
+        if delivery is None:
+            return call_soon(call, *args, **kwargs)
+        # Celery would leave the process of this task idle.
+        if delivery.lease.link.lost_at is not None:
+            self._raise_prefetch()
+        return call(*args, **kwargs)
+
+    def _create_handler(self, create: Call, *args: Any, **kwargs: Any) -> Any:
+        handle = create(*args, **kwargs)
+        return partial(self._receive, self._link, handle) if self._link else handle
+
+    def _receive(self, link: Link, handle: Call, message: Any) -> Any:
+        # A retry must not inherit the header.
+        receipt = (message.headers or {}).pop(RECEIPT, None)
+        if not receipt:
+            key = message.delivery_info.get("routing_key")
+            advice = f", as for the routing key {key!r}. After an upgrade of the cluster, restart the worker"
+            self._warn("a queue gives none", advice)
+            return handle(message)
+        tag = message.delivery_info["consumer_tag"]
+        lease = link.leases.get(tag) or link.leases.setdefault(tag, Lease(link))
+        message.channel = lease.open(receipt, message.channel)
+        # A renewal may have requeued this message already.
+        if link.lost_at is not None or link.is_left:
+            return lease.release(message.channel)
+        return handle(message)
+
+    def _start_if_open(self, apply: Call, *args: Any, **options: Any) -> Any:
+        """A timer can still have a task that was released, as for its ETA."""
+        request: Any = getattr(options.get("accept_callback"), "__self__", None)
+        delivery = delivery_of(getattr(request, "message", None))
+        if delivery is None:
+            return apply(*args, **options)
+        lease = delivery.lease
+        if not lease.is_open(delivery):
+            internals.forget(request)
+            raise TaskRevokedError(request.id)
+
+        def then_release(callback: Call, *outcome: Any, **more: Any) -> Any:
+            """Celery settles no task that it has cancelled, or whose callback has failed."""
+            try:
+                return callback(*outcome, **more)
+            finally:
+                lease.release(delivery)
+
+        callbacks = {name: partial(then_release, options[name]) for name in ("callback", "error_callback")}
+        job = apply(*args, **{**options, **callbacks})
+        delivery.request, delivery.job = request, job
+        internals.after_job(job, partial(lease.release, delivery))
+        return job
+
+    def stop(self, consumer: Any) -> None:
+        """Celery calls this after it has flushed the pool, when the connection is lost or the worker shuts down."""
+        if self._link is not None:
+            self._link.is_left = True
+            self._link.check_socket()
+        for delivery in self._renewals.deliveries() if self._renewals else ():
+            request, job = delivery.request, delivery.job
+            if job is None or internals.withdraw(job, request):
+                delivery.lease.release(delivery)
+
+
+def keep_running_tasks(app: Celery) -> None:
+    app.steps["consumer"].add(KeepingTasks)

@@ -1,0 +1,124 @@
+"""The thread that renews the leases of a worker's lost connections, at any node."""
+
+from __future__ import annotations
+
+import logging
+import math
+import threading
+import time
+from functools import partial
+
+from .api import Api, WarrenError, path_of, reason_of
+from .deliveries import Delivery, Entry, Link
+from .reasons import named
+
+logger = logging.getLogger(__name__)
+
+# A lease lasts 5 seconds after a socket has closed, and 30 after a renewal or the end of a node.
+CHECK_SECONDS = 1.0
+RENEW_SECONDS = 3.0
+# A frozen node closes no socket. So a busy worker asks this often whether its lease has begun.
+ASK_SECONDS = 8.0
+# The time for which a node may answer, before the next one is asked.
+ANSWER_SECONDS = 4.0
+# The outcomes of this time share one renewal.
+PAUSE_SECONDS = 0.1
+# Outcomes that no node has taken for this time are dropped, and their tasks run again.
+REPORT_SECONDS = 3600.0
+# A worker that exits waits this long for its last renewal.
+EXIT_SECONDS = 10.0
+
+
+class Renewals:
+    def __init__(self, api: Api) -> None:
+        self.api = api
+        self._links: list[Link] = []
+        self._wake = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="warren-leases", daemon=True)
+        self._is_ending = False
+        self._is_failing = False
+
+    def post(self, deliveries: list[Entry], ask: bool = False) -> dict[str, int]:
+        """Returns the acknowledgement timeout of each receipt that is leased."""
+        path = path_of("warren", "leases", self.api.address.vhost)
+        # One node can refuse what the others accept, as during an upgrade.
+        for _ in self.api.address.nodes:
+            status, answer = self.api.ask("POST", path, {"deliveries": deliveries, "ask": ask})
+            if status == 200 and isinstance(answer, dict):
+                return {one["receipt"]: one["timeout_ms"] for one in answer["leased"]}
+            self.api.change_node()
+        raise WarrenError(f"{self.api.address} renews no leases: {reason_of(status, answer)}")
+
+    def wake(self) -> None:
+        self._wake.set()
+
+    def add(self, link: Link) -> None:
+        self._links.append(link)
+        if self._thread.ident is None:
+            self._thread.start()
+
+    def deliveries(self) -> list[Delivery]:
+        """The open deliveries of all connections."""
+        return [one for link in self._all() for lease in list(link.leases.values()) for one in lease.deliveries()]
+
+    def _all(self) -> list[Link]:
+        return list(self._links)
+
+    def end(self) -> None:
+        """Gives up all open deliveries, and reports them with the last outcomes."""
+        for link in self._all():
+            link.lose()
+        for delivery in self.deliveries():
+            delivery.lease.release(delivery)
+        self._is_ending = True
+        self.wake()
+        if self._thread.is_alive():
+            self._thread.join(EXIT_SECONDS)
+
+    def _run(self) -> None:
+        asked_at, renewed_at, is_last = time.monotonic(), -math.inf, False
+        while not is_last:
+            is_woken = self._wake.wait(CHECK_SECONDS)
+            self._wake.clear()
+            is_last, now = self._is_ending, time.monotonic()
+            for link in self._all():
+                link.check_socket()
+            if is_woken or is_last or now >= renewed_at + RENEW_SECONDS:
+                renewed_at = now
+                # The newest lease is the most urgent, because it may last only 5 seconds.
+                for link in reversed(self._all()):
+                    self._renew(link)
+            if now >= asked_at + ASK_SECONDS:
+                asked_at = now
+                for link in self._all():
+                    self._ask(link)
+            if is_woken and not is_last:
+                time.sleep(PAUSE_SECONDS)
+
+    def _ask(self, link: Link) -> None:
+        for lease in list(link.leases.values()):
+            if link.lost_at is None and (question := lease.question()):
+                self._attempt(partial(self._lose_if_leased, link, question))
+
+    def _lose_if_leased(self, link: Link, question: list[Entry]) -> None:
+        if self.post(question, ask=True):
+            link.lose()
+
+    def _renew(self, link: Link) -> None:
+        if link.lost_at is None:
+            return
+        leases = [one for one in list(link.leases.values()) if not one.is_idle_for(REPORT_SECONDS)]
+        for lease in leases:
+            self._attempt(partial(lease.renew, self.post, link.lost_at))
+        if link.is_left and not leases:
+            self._links.remove(link)
+
+    def _attempt(self, request: partial[None]) -> None:
+        """Logs the first failure of a series."""
+        try:
+            request()
+            self._is_failing = False
+        except Exception as error:
+            if not self._is_failing:
+                logger.warning("The worker cannot renew leases, so its tasks may run twice. %s", named(error))
+            self._is_failing = True
