@@ -44,6 +44,16 @@ export const FAULTS: readonly Row[] = [
     full: [program('running-jobs --seed $SEED')],
   },
   {
+    name: 'amqp-leases',
+    shows:
+      'with leases, 5,000 tasks of up to 20 s pass 30 kills, freezes, partitions and restarts of nodes, in two pools of Celery and in the example for Go: none runs twice, and no lease is left',
+    needs: 'root micromamba',
+    paths: `integrations/celery/src examples/libraries/leased.go src/protocols/amqp src/protocols/http/endpoints/renewals.ts
+      src/broker/session/consuming src/queue/rules/settling/leases.ts`,
+    short: [program('amqp-leases --install --seed $SEED --tasks 400 --faults 4')],
+    full: [program('amqp-leases --install --seed $SEED')],
+  },
+  {
     name: 'planned-restarts',
     shows:
       '5,000 jobs of up to 20 s, with workers of four protocols and without leases, pass ten rolling restarts, and none runs twice',

@@ -59,7 +59,7 @@ async function rescue(courses: readonly Course[], operator: Operator, file: stri
 async function disturb(
   random: Random,
   cluster: DevCluster,
-  { shop, bank, setup }: World,
+  { shop, bank }: World,
   courses: readonly Course[],
 ): Promise<void> {
   await delay(random.integer(2_000, 10_000));
@@ -72,8 +72,8 @@ async function disturb(
     const { name } = pick(random, cluster.nodes);
     await bank.runs.interrupt(
       'connection lost',
-      // The other nodes are running, so `jobs.work` keeps its jobs.
-      ({ worker }) => setup !== 'jobs' || worker.endsWith('/consume'),
+      // The other nodes are running, so a lease outlasts the connection.
+      ({ worker }) => !shop.hasLeases(worker),
       async () => {
         cluster.kill(name);
         await cluster.revive(name);

@@ -9,6 +9,7 @@ import type { PlainWorld } from './faults.ts';
 export async function inPlainWorld(
   seed: number,
   test: (world: PlainWorld) => Promise<Criterion[]>,
+  { hasHttp = false } = {},
 ): Promise<Criterion[]> {
   const links = new Map<string, CuttablePort>();
   for (const from of NODES) for (const to of NODES) links.set(`${from} ${to}`, await CuttablePort.open());
@@ -19,6 +20,7 @@ export async function inPlainWorld(
     },
   };
   const cluster = await ServerCluster.start({
+    configuration: ({ management }) => (hasHttp ? `  managementPort: ${management}` : ''),
     peerAddress: (name, port, caller) => links.get(`${caller} ${name}`)!.leadTo(port),
   });
   let hasPassed = false;

@@ -1,6 +1,7 @@
 """The Celery application of `npm run long -- orders`. As a program, it executes the requests in its input."""
 
 import builtins
+import inspect
 import json
 import os
 import socket
@@ -21,7 +22,9 @@ app.conf.task_queues = [
     for name, arguments in SETUP["queues"].items()
 ]
 app.conf.task_publish_retry_policy = {"max_retries": 100}
-warren_celery.setup(app)
+# The package of an earlier release has no leases, and the second runs of its tasks are reported.
+KNOWS_LEASES = "leases" in inspect.signature(warren_celery.setup).parameters
+warren_celery.setup(app, **({"leases": SETUP.get("hasLeases", True)} if KNOWS_LEASES else {}))
 if SETUP.get("outageSeconds"):
     warren_celery.api.OUTAGE_SECONDS = SETUP["outageSeconds"]
 

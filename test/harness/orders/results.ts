@@ -14,6 +14,8 @@ import type { Setup } from './order.ts';
 export interface Backend {
   readonly backend?: string;
   readonly outageSeconds?: number;
+  /** The worker cannot reach the HTTP API, so it has no leases. */
+  readonly isFirewalled?: boolean;
 }
 
 export interface Backends {
@@ -37,7 +39,7 @@ export async function openBackends(setup: Setup, cluster: WarrenCluster, operato
     all: [
       {},
       { backend: `warren_celery:Results+http://shop:first@${hosts}` },
-      { backend: `warren_celery:Results+http://${unreachable}`, outageSeconds: 0.1 },
+      { backend: `warren_celery:Results+http://${unreachable}`, outageSeconds: 0.1, isFirewalled: true },
     ],
     changePassword: () => setPassword('second'),
     close: () => firewall.close(),

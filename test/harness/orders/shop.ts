@@ -35,6 +35,7 @@ export class Shop {
   readonly #queues: Record<string, object> = {};
   readonly #workers: ChildProcess[] = [];
   readonly #names = new Map<ChildProcess, string>();
+  readonly #firewalled = new Set<string>();
   readonly #calls: ((answer: { value?: string; error?: string }) => void)[] = [];
   #web: ChildProcess | undefined;
   #started = 0;
@@ -101,6 +102,11 @@ export class Shop {
     return this.#names.get(this.#workers[0]!)!;
   }
 
+  /** Whether the worker keeps its jobs while it reaches a node. `queue.consume` does not. */
+  hasLeases(worker: string): boolean {
+    return !worker.endsWith('/consume') && !this.#firewalled.has(worker);
+  }
+
   async deploy(how: 'SIGTERM' | 'SIGKILL', graceMs = GRACE_MS): Promise<void> {
     this.#workers.push(this.#start(true));
     const old = this.#workers.shift()!;
@@ -126,13 +132,15 @@ export class Shop {
     const addresses = nodes.map(({ grpc }) => `127.0.0.1:${grpc}`);
     const { all } = this.#backends;
     const earlierWorkers = this.#names.size - Number(this.#web !== undefined);
+    const backend = all[isWorker ? earlierWorkers % all.length : 0];
+    if (backend?.isFirewalled) this.#firewalled.add(name);
     const env = {
       ...process.env,
       ORDERS: JSON.stringify({
         name,
         program: PROGRAM,
         urls,
-        ...all[isWorker ? earlierWorkers % all.length : 0],
+        ...backend,
         addresses,
         vhost: operator.vhost,
         bank,
