@@ -82,6 +82,11 @@ it('no sample sets a delivery limit without a place for dead letters', () => {
   expect(limited.filter(code => !/preset\W+jobs|dead.?letter.?exchange/i.test(code))).toEqual([]);
 });
 
+it('shows the worker with a lease as it is in its example', () => {
+  const [, code] = /```go\n([\s\S]*?)```/.exec(read('docs/use/long-jobs.md'))!;
+  expect(read('examples/libraries/leased.go')).toContain(code);
+});
+
 it('source files that documents and comments name are there', () => {
   const files = ['src', 'test', 'scripts', 'bench', 'web', 'examples'].flatMap(filesBelow);
   const names = new Set(files.map(path => basename(path)));
