@@ -115,6 +115,7 @@ await runAcceptance(`AMQP workers with leases, with seed ${seed}`, async () => {
   if (kinds.includes('go') && values.install && !existsSync('/usr/share/gocode/src/github.com/rabbitmq/amqp091-go'))
     installPackages(['golang-github-rabbitmq-amqp091-go-dev', 'golang-go']);
   const criteria: Criterion[] = [];
-  for (const kind of kinds) criteria.push(...(await inPlainWorld(seed, world => underFaults(world, kind), { hasHttp: true })));
+  for (const kind of kinds)
+    criteria.push(...(await inPlainWorld(seed, world => underFaults(world, kind), { hasHttp: true })));
   return criteria;
 });

@@ -227,7 +227,7 @@ class Reports(LeaseScene):
         self.proxy.hang()
         # This begins a lease of 30 seconds, as the death of a frozen node does.
         self.vhost.renew([{"receipt": receipt}])
-        until("the worker's notice", lambda: self.logged("Connection to broker lost"), seconds=25)
+        until("the worker's notice", lambda: self.logged("Connection to broker lost"))
         self.let_go("one")
         self.assertEqual((self.end_of(result)[0], len(self.runs("one"))), ("done", 1))
 
