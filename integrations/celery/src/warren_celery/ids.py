@@ -4,7 +4,7 @@ Celery publishes several messages with the id of one task: one for each retry, a
 Each of them gets another message id, and the same one again if it is published twice.
 Queues track a retry under the id without its suffix.
 
-A task can have several lives, each with its own retries: a submission begins one, and so does a replay or a restore.
+A task can have several lives, each with its own retries: a submission, a redrive, a replay and a restore begin one.
 The number of the life is in the message, so that a redelivered attempt publishes the same retry.
 """
 
@@ -27,6 +27,8 @@ LIFE = "warren_life"
 # The broker sets the first header when it begins a life, and the second if the next steps must be no duplicates either.
 RESTARTED = "x-restarted"
 REPEAT_STEPS = "x-repeat-steps"
+# The list of redrives. A dead letter can be the second run of an attempt whose first run has published its retry.
+SENT_BACK = "x-sent-back"
 # The last four digits in the id of a retry count the retries, and those before are the life.
 LIFE_UNIT = 10_000
 
@@ -105,7 +107,7 @@ def _life_from(*seeds: object) -> int:
 
 
 def _life_of(request: Any) -> int:
-    life, restart = header_of(request, LIFE), header_of(request, RESTARTED)
+    life, restart = header_of(request, LIFE), header_of(request, RESTARTED) or header_of(request, SENT_BACK)
     if restart:
         return _life_from(life, restart)
     return life if isinstance(life, int) else 0

@@ -11,13 +11,13 @@ from typing import Any
 
 from celery import Celery, signals
 
-from .ids import RESTARTED, header_of
+from .ids import RESTARTED, SENT_BACK, header_of
 
 # The header with the number of free attempts, and the mark of the redrives and replays that this number includes.
 FREE = "warren_free"
 PROBE = "x-probe"
 # The broker changes one of these headers whenever it starts a task again.
-RESTARTS = ("x-sent-back", "x-replayed-from")
+RESTARTS = (SENT_BACK, "x-replayed-from")
 
 
 def spare_retries(app: Celery) -> None:

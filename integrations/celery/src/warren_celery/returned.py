@@ -22,7 +22,7 @@ from celery.exceptions import CeleryError
 from kombu.serialization import dumps, loads, prepare_accept_content
 from kombu.utils.encoding import ensure_bytes
 
-from .ids import RESTARTED, header_of
+from .ids import RESTARTED, SENT_BACK, header_of
 from .reasons import ITSELF, RAISED, named
 
 PROGRESS = "x-progress"
@@ -54,7 +54,7 @@ def note_in(request: Any) -> Note | None:
     if progress := header_of(request, PROGRESS):
         with suppress(ValueError, TypeError, KeyError):
             return dict(json.loads(progress)[NOTE])
-    sent_back = header_of(request, "x-sent-back")
+    sent_back = header_of(request, SENT_BACK)
     reasons = [one.get("failure") for one in sent_back if isinstance(one, dict)] if isinstance(sent_back, list) else []
     if any(str(one).startswith(_REASONS) for one in [header_of(request, "x-failure-reason"), *reasons]):
         return {"lost": "its worker has saved none"}
