@@ -3,7 +3,9 @@ export type Payload = { readonly payload: string; readonly payload_encoding: 'st
 /** The progress that a worker has last saved: `progress_percent` from 0 to 100, and `progress_at` in milliseconds since 1970. */
 export type Progress = { readonly progress_percent?: number; readonly progress_at?: number };
 
+/** The result that a worker has stored for a job, in `payload`. */
 export type JobResult = Payload & {
+  /** The MIME type of the result. Absent if the worker gave none. */
   readonly content_type?: string;
   /** For a Celery task, its return value or its exception as a short text. */
   readonly summary?: string;
@@ -44,6 +46,7 @@ export type JobStatus = Partial<Attempt> &
     readonly dead_letter?: boolean;
     /** The checkpoint that a worker has last saved, if any. */
     readonly progress?: string;
+    /** The result that the worker has stored for the job, if any. */
     readonly result?: JobResult;
   };
 
@@ -58,10 +61,14 @@ export type Job = JobStatus & {
 
 export type JobState = Job & { readonly queue: string };
 
+/** The states of one job id in the queues that record job states (`x-track`). */
 export type JobStates = {
   /** The state of the job in each queue that knows its id. Empty if no queue does. */
   readonly states: readonly JobState[];
-  /** The time back to which the queues remember ended jobs, in milliseconds since 1970. Absent if no queue has `x-track`. */
+  /**
+   * The start of the period, up to now, for which the queues remember ended jobs, in milliseconds since 1970. Absent if no queue has
+   * `x-track`.
+   */
   readonly tracked_since?: number;
   /** The queues that could not be asked because they have no leader. They may know the job, too. */
   readonly silent_queues?: readonly string[];
@@ -72,9 +79,13 @@ export type JobStates = {
 };
 
 type Results = {
+  /** The results that the queue has for the requested ids. Ids without a result are left out. */
   readonly results: readonly (Payload & {
+    /** The id under which the result is stored. */
     readonly id: string;
+    /** A number that changes when the result is replaced. Send it as `?version` with `?wait` to wait for the next change. */
     readonly version: number;
+    /** The MIME type of the result. Absent if none was given. */
     readonly content_type?: string;
   })[];
   /** The number of requested ids, from the first, that this response covers. Request the remaining ones again. */
@@ -88,19 +99,29 @@ export type ManyResults = Results & {
 
 export type ResultWithStates = Results & Partial<JobStates>;
 
+/** One job of a workflow, with its state if its queue still knows it. */
 export type WorkflowStep = Partial<Job> & {
+  /** The id of the job. */
   readonly id: string;
+  /** The name of the queue in which the job waits or has run. */
   readonly queue: string;
+  /** The name of the job, such as the name of a Celery task. Absent if it is unknown. */
   readonly name?: string;
+  /** The arguments of a Celery task, as a text. Absent for other jobs. */
   readonly arguments?: string;
+  /** The id of the job that has published this one. Absent if there is none, or if it is unknown. */
   readonly parent?: string;
+  /** The number of jobs above this one in the workflow's tree. It is 0 for a job without a parent. */
   readonly depth: number;
   /** The command that sends this job back from its dead-letter queue. Present only if the job is dead-lettered. */
   readonly redrive?: string;
 };
 
+/** A workflow: jobs that belong together because they have the same root id (in Celery) or correlation id. */
 export type WorkflowSteps = {
+  /** The id that the jobs of the workflow share. Absent if no message was found that names a workflow. */
   readonly workflow?: string;
+  /** The jobs of the workflow that were found. `parent` and `depth` arrange them as a tree. */
   readonly jobs: readonly WorkflowStep[];
   /** False if jobs of the workflow may be missing from the list. */
   readonly complete: boolean;

@@ -5,34 +5,55 @@ import type { Declared } from './topology.ts';
 /** The statistics of a queue, which docs/reference/queue-metrics.md describes. They are absent while the queue has no leader. */
 export type QueueNumbers = {
   readonly messages_ready?: number;
+  /** The number of ready messages that wait for earlier messages of their message group. */
   readonly messages_behind?: number;
+  /** The number of ready messages that need a version of the worker (`x-needs-release`) which no consumer has. */
   readonly messages_without_release?: number;
   readonly messages_unacknowledged?: number;
+  /** The number of jobs that workers could be doing now, including the running ones. Use it for autoscaling. */
   readonly messages_runnable?: number;
+  /** The number of delayed messages, which wait for a retry or for their delivery time. */
   readonly messages_resting?: number;
+  /** The number of the queue's dead letters that have not reached their target queues yet. */
   readonly messages_dlx?: number;
   readonly message_bytes?: number;
   readonly message_bytes_unacknowledged?: number;
+  /** The total size of the delayed messages, in bytes. */
   readonly message_bytes_resting?: number;
+  /** The number of message groups (`x-group-header`) that have messages in the queue. */
   readonly groups?: number;
   readonly consumers?: number;
+  /** The number of consumers that the circuit breaker limits to one message at a time, because only their messages failed. */
   readonly consumers_on_trial?: number;
   readonly consumer_capacity?: number;
+  /** The maximum number of messages that the queue delivers per second, by its settings or as an operator has set it. */
   readonly rate_limit?: number;
+  /** When the next delayed message becomes ready or expires. Absent if no message is delayed. */
   readonly resting_until?: string;
+  /** When the queue was paused. Absent if it is not paused. */
   readonly paused_since?: string;
+  /** When the rate limit allows the next delivery. Absent while no consumer waits for that. */
   readonly rate_limited_until?: string;
+  /** When the queue's circuit breaker opened, because all messages failed. Absent while it is closed. */
   readonly circuit_open_since?: string;
+  /** When the oldest ready or unacknowledged message arrived, accurate to a few percent of its age. */
   readonly waiting_since?: string;
   readonly idle_since?: string;
+  /** The start of the period, up to now, for which the queue remembers the states of ended jobs. */
   readonly states_since?: string;
+  /** The start of the period, up to now, for which the queue remembers message ids for deduplication. */
   readonly ids_since?: string;
 };
 
+/** The size of a queue's history, which is the copy that it keeps of its past messages. */
 export type HistoryNumbers = {
+  /** The number of messages in the history. */
   readonly messages?: number;
+  /** The disk space of the history on each replica, in bytes. */
   readonly bytes?: number;
+  /** The memory of the history on each replica, in bytes. */
   readonly memory?: number;
+  /** When the oldest message in the history arrived. */
   readonly since?: string;
 };
 
@@ -59,6 +80,7 @@ export type QueueRow = Declared &
     readonly state: string;
     readonly exclusive: boolean;
     readonly exclusive_owner?: string;
+    /** The id of the shard (a replication group of queues) that stores the queue. Absent for a queue that is only in memory. */
     readonly shard?: number;
     readonly node?: string;
     readonly leader?: string;
@@ -74,6 +96,7 @@ export type QueueRow = Declared &
     readonly message_bytes_persistent?: number;
     readonly consumer_utilisation?: number;
     readonly memory?: number;
+    /** The size of the copy that the queue keeps of its past messages. Absent if it keeps none. */
     readonly history?: HistoryNumbers;
     /** Whether the queue contains dead letters of other queues. Present only if the query names this field, for example in `columns`. */
     readonly has_dead_letters?: boolean;
@@ -125,15 +148,19 @@ type OfConsumer = { readonly consumer_tag?: string; readonly connection_name?: s
 
 /** One reason why the messages of a queue are not delivered, or why a consumer gets none. */
 export type Explained = OfConsumer & {
+  /** Whether the reason concerns the queue's messages or one consumer. */
   readonly of: 'messages' | 'consumer';
   readonly reason: string;
+  /** The reason, as a text for people. */
   readonly text: string;
   readonly messages?: number;
 };
 
 /** A message group: the messages of a queue that have the same value in the group header. */
 export type GroupRow = OfConsumer & {
+  /** The value of the group header, such as a customer's id. */
   readonly name: string;
+  /** The number of the group's messages in the queue. */
   readonly messages: number;
   /** The number of the group's messages that are delivered but not acknowledged. */
   readonly out: number;
@@ -145,6 +172,7 @@ export type GroupRow = OfConsumer & {
   readonly waits_ms?: number;
   /** How long the group's next undelivered message has been ready, in milliseconds. */
   readonly ready_ms?: number;
+  /** The id of the connection whose consumer holds the group's first message. Absent if no client holds it. */
   readonly connection?: string;
 };
 
@@ -163,6 +191,7 @@ export type LeasedDeliveries = {
 export type LeaseRow = {
   /** The id of the lease. */
   readonly lease: number;
+  /** The name of the worker that holds the lease. */
   readonly worker: string;
   /** The number of messages that the worker holds by this lease. */
   readonly messages: number;
@@ -178,8 +207,11 @@ export type LeaseRow = {
 
 /** A version (release) of the application whose workers consume from a queue. */
 export type ReleaseRow = {
+  /** The version, such as `1.43`. It is empty for the consumers that have named none. */
   readonly release: string;
+  /** The number of the queue's workers that have this version. */
   readonly workers: number;
+  /** The number of messages that wait for a worker with this version or a later one. */
   readonly waiting: number;
   /** The percentage of the messages that this version gets as a canary. Present only in queues with `x-release-start`. */
   readonly share?: number;
@@ -187,25 +219,34 @@ export type ReleaseRow = {
   readonly failed?: number;
 };
 
+/** The offset that a consumer of a stream queue has stored under a name. */
 export type StoredOffset = { readonly name: string; readonly offset: number };
 
 /** The messages, consumers and other queues that deleting some queues would affect. */
 export type Usage = {
+  /** The number of ready, delayed and unacknowledged messages in these queues. */
   readonly messages: number;
+  /** The number of messages in these queues that are ready for delivery. */
   readonly messages_ready: number;
+  /** The number of delayed messages in these queues, which wait for a retry or for their delivery time. */
   readonly messages_resting: number;
+  /** The number of consumers of these queues. */
   readonly consumers: number;
   /** The number of queues that are missing from the counts, because their leader does not answer. */
   readonly uncounted_queues: number;
   /** The names of some of the queues that send dead letters to these queues. `dead_letter_source_count` counts all. */
   readonly dead_letter_sources: readonly string[];
+  /** The number of all queues that send dead letters to these queues. */
   readonly dead_letter_source_count: number;
 };
 
+/** The description of one statistic of queues. */
 export type QueueNumber = {
   /** The name of the statistic's field in a queue object, such as `message_stats.expired`. */
   readonly field: string;
+  /** The kind of quantity that the statistic measures. */
   readonly unit: 'messages' | 'bytes' | 'time' | 'duration' | 'consumers' | 'groups' | 'share';
+  /** What the statistic measures, as a text for people. */
   readonly meaning: string;
   /** The title of the panel in which the web UI shows the statistic. Null if it is shown elsewhere. */
   readonly panel: string | null;

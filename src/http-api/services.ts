@@ -34,20 +34,30 @@ export type TaskSearch = {
 
 /** A bulk operation: a redrive, move, deletion or replay that the cluster runs in the background. */
 export type Task = {
+  /** The id of the operation, by which it can be read or stopped. */
   readonly id: string;
+  /** The kind of operation: `redrive`, `move`, `delete` or `replay` for messages, and `delete-queues` or `purge-queues` for queues. */
   readonly kind: string;
+  /** The virtual host in which the operation works. */
   readonly vhost: string;
+  /** The name of the queue that the operation works on. If it works on several queues, this is the first of them. */
   readonly queue: string;
+  /** The name of the queue that gets the messages. Absent if the operation has no single target queue. */
   readonly to?: string;
   readonly search: TaskSearch;
+  /** The name of the user who started the operation. */
   readonly user: string;
+  /** The state: `starting`, `running`, `blocked` or `stopping` while in progress, and then `done`, `stopped` or `failed`. */
   readonly state: string;
+  /** Why the operation makes no progress or has failed, as a text for people. Absent if there is no problem. */
   readonly reason?: string;
+  /** The name of the node that runs the operation. Absent while no node does. */
   readonly node?: string;
   /** The number of messages, or of queues, that the operation has processed so far. Absent while that is unknown. */
   readonly done?: number;
   /** The maximum number of messages, or of queues, that the operation will process. */
   readonly total: number;
+  /** Notes for people, such as about messages that the operation has skipped. */
   readonly remarks: readonly string[];
   /** Notes for people about messages that may or may not have matched the filter. Unlike `remarks`, they indicate no failure. */
   readonly notes?: readonly string[];
@@ -62,14 +72,17 @@ export type StartedTask = Task & { readonly missing?: readonly string[] };
 
 /** The result of a move with `wait`. `left` is the number of messages that were not moved within the request's time limit. */
 export type Moved = {
+  /** The number of messages that this request has moved. */
   readonly moved: number;
   readonly left: number;
+  /** The error that has ended the move early, as a text for people. Absent if there was none. */
   readonly problem?: string;
   readonly notes?: readonly string[];
 };
 
 /** The result of a replay with `dry_run`: the number of messages that it would copy. */
 export type ReplayCount = {
+  /** The number of messages on this page that the replay would copy. Add up all pages to get the total. */
   readonly messages: number;
   /** The numbers of these messages by the current state of their jobs. Present only if the queue has `x-track`. */
   readonly states?: Readonly<Record<string, number>>;
@@ -82,6 +95,7 @@ export type ReplayCount = {
    * the first page.
    */
   readonly inexact?: number;
+  /** The value to send as `after` to count the next page. Absent on the last page. */
   readonly next?: number;
 };
 

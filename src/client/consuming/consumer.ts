@@ -28,7 +28,7 @@ import { type Break, Lease } from './lease.ts';
 import { Message } from './message.ts';
 import { GIVEN_BACK, inRequests, type Settled, Settlements } from './settlements.ts';
 
-/** The options of `Queue.consume`. */
+/** The options of a consumer, for `Queue.consume`. */
 export interface ConsumeOptions {
   /**
    * The maximum number of unacknowledged messages that the consumer holds; 0 means no limit. Set 1 for jobs that take minutes, so that
@@ -40,8 +40,8 @@ export interface ConsumeOptions {
   /** The consumer's priority: consumers with a higher one receive messages first. Default: 0. */
   readonly priority?: number;
   /**
-   * The acknowledgement timeout in milliseconds; 0 means none. If a message is not acknowledged, retried or rejected in time, it is
-   * requeued, and the consumer ends with the error `ACKNOWLEDGEMENT_TIMEOUT`. Default: the queue's timeout.
+   * The acknowledgement timeout in milliseconds; 0 means none. If a message is not acknowledged, retried or rejected within this time after
+   * its delivery, it is requeued, and the consumer ends with the error `ACKNOWLEDGEMENT_TIMEOUT`. Default: the queue's timeout.
    */
   readonly consumerTimeoutMs?: number;
   /**
@@ -49,7 +49,7 @@ export interface ConsumeOptions {
    * such as `1h`. Default: `next`.
    */
   readonly from?: 'first' | 'last' | 'next' | number | Date | (string & {});
-  /** A name for the consumer (its consumer tag), which operators see in lists. */
+  /** A name for the consumer (its consumer tag), which operators see in the list of consumers. */
   readonly name?: string;
 }
 
@@ -58,11 +58,11 @@ interface ConsumerSettings extends ConsumeOptions {
   readonly isOfWorker: boolean;
 }
 
-/** The options of a graceful shutdown. */
+/** The options of `stop`, the graceful shutdown of a client, a consumer or a worker. */
 export interface StopOptions {
   /**
-   * How long to wait for the messages that are being processed, in milliseconds. Those that are still unacknowledged then are requeued.
-   * Default: no limit.
+   * How long to wait for the messages that are being processed, in milliseconds from the call of `stop`. Those that are still
+   * unacknowledged then are requeued. Default: no limit.
    */
   readonly timeoutMs?: number;
 }
@@ -181,7 +181,7 @@ export class Consumer implements AsyncIterableIterator<Message, undefined> {
 
   /**
    * Stops the consumer gracefully: its loops get no further messages, and prefetched messages are requeued at once. It waits for the
-   * messages that are being processed, and requeues those that are left after `timeoutMs`. No requeue counts as a failed attempt.
+   * messages that are being processed, and requeues those that are left after `timeoutMs`. These requeues do not count as failed attempts.
    */
   stop(options?: StopOptions): Promise<void> {
     const { timeoutMs } = checked<StopOptions>('stop', options, STOP, this.#link.notices.warn);

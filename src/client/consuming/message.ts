@@ -13,7 +13,7 @@ import { type Body, delay, messageWith } from '../values/outgoing.ts';
 import type { Hold } from './hold.ts';
 import type { Settled } from './settlements.ts';
 
-/** Says why a message has failed, when you retry or reject it. */
+/** The reason for a failure, which you can pass to `Message.retry` and `Message.reject`. */
 export interface Failure {
   /**
    * Why the message has failed, as a string or a caught error; operators see it. For an error, its innermost `cause` is appended. The
@@ -22,9 +22,9 @@ export interface Failure {
   readonly reason?: unknown;
 }
 
-/** The options of `Message.retry` and `RetryError`. */
+/** The delay and the reason of a retry, and whether the attempt counts as failed; for `Message.retry` and `RetryError`. */
 export interface RetryOptions extends Failure {
-  /** The delay before the next attempt in milliseconds, at most a year. Default, and with 0: the queue's retry delay. */
+  /** The delay before the next attempt in milliseconds, at most a year. If it is absent or 0, the queue's retry delay applies. */
   readonly afterMs?: number;
   /**
    * Whether the attempt counts towards the queue's delivery limit. Set false if the message is not at fault, for example because a
@@ -103,8 +103,8 @@ export class Message {
   }
 
   /**
-   * Acknowledges the message, which removes it from its queue. If the queue has the option `track`, it stores `result`, which
-   * `Queue.result` returns. A result that is above 64 KiB, or cannot be written as JSON, is dropped with a warning.
+   * Acknowledges the message, which removes it from its queue. If the queue records job states (its option `track`), it stores `result`,
+   * which `Queue.result` returns. A result that is above 64 KiB, or cannot be written as JSON, is dropped with a warning.
    */
   ack(options?: { readonly result?: Body }): boolean {
     if (options === undefined) return this.#settle(ACKNOWLEDGED);
@@ -158,7 +158,8 @@ export class Message {
   /**
    * Runs a named part of the job and saves its result, so that a later attempt skips that part and gets the saved result. An interrupted
    * step runs again, so make it idempotent, for example with `stepKey`. Throws if the message is already settled or requeued. Throws a
-   * `PermanentError` if an earlier attempt could not save the step's result, or if the job's 4 KiB for steps and progress are full.
+   * `PermanentError` if an earlier attempt could not save the step's result, or if the job's saved steps and progress have reached their
+   * limit of 4 KiB.
    */
   async step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result> {
     const [given, begin] = [text('the name of a step', name), callback<typeof run>('run', run)];
@@ -171,7 +172,10 @@ export class Message {
     });
   }
 
-  /** Returns an idempotency key for a step: a string that is the same in every attempt. Throws if the message has no id. */
+  /**
+   * Returns an idempotency key for the step with this name (see `step`): a string that is the same in every attempt at this message. Throws
+   * if the message has no id.
+   */
   stepKey(name: string): string {
     const id = this.messageId ?? this.correlationId;
     if (id === undefined) throw new WarrenError('INVALID', 'a message without an id has no step keys');
@@ -198,8 +202,8 @@ export class Message {
   }
 
   /**
-   * A signal to stop processing the message. It is aborted when the message is cancelled in a queue with the option `track`, or when it
-   * is requeued because the connection has broken.
+   * A signal to stop processing the message. It is aborted when the message is cancelled by its id (`Queue.cancel`), or when it is requeued
+   * because the connection has broken.
    */
   get signal(): AbortSignal {
     return this.#hold.signal(this.messageId ?? this.correlationId);
@@ -225,7 +229,7 @@ export class Message {
     return this.#message.priority ?? 0;
   }
 
-  /** The timestamp that the publisher has set, in whole seconds, if any. */
+  /** The timestamp that the publisher has set, with a precision of one second. It is undefined if none was set. */
   get timestamp(): Date | undefined {
     const { timestampSeconds } = this.#message;
     return timestampSeconds === undefined ? undefined : new Date(Number(timestampSeconds) * 1_000);
@@ -236,7 +240,10 @@ export class Message {
     return this.#message.messageId;
   }
 
-  /** The message group, if the publisher has set one. A queue with groups delivers the messages of each group in order. */
+  /**
+   * The name of the message's group, such as a customer's id, if the publisher has set one. A queue with the option `groupHeader` delivers
+   * the messages of each group in order.
+   */
   get group(): string | undefined {
     return this.#message.group;
   }

@@ -11,8 +11,9 @@ import { progressIn } from './progress.ts';
 /** The state of a job or message, as recorded by a job queue or a queue with the option `track` (docs/use/job-state.md). */
 export interface MessageState {
   /**
-   * The name of the state. `waiting`, `delayed` and `running` mean that the message has not ended. `unknown` means that the queue has no
-   * record of the id. The others say how it has ended, such as `done` (acknowledged) or `failed`. Later releases may add states.
+   * The name of the state. `waiting`, `delayed` and `running` mean that the message is still in the queue. `unknown` means that the queue
+   * has no record of the id. The others say how it has left the queue, such as `done` (acknowledged) or `failed`. Later releases may add
+   * states.
    */
   readonly state:
     | 'unknown'
@@ -31,19 +32,31 @@ export interface MessageState {
     | (string & {});
   /** The number of attempts to process the message, including a running one. It is 0 before the first delivery. */
   readonly attempts: number;
-  /** When an ended message ended, when a running one was delivered, or when a delayed one is due. It is undefined otherwise. */
+  /**
+   * The time that belongs to the state. For a message that has left the queue, it is when it left. For a running message, it is the
+   * delivery, and for a delayed one, the due time. It is undefined in other states.
+   */
   readonly time: Date | undefined;
-  /** The time in milliseconds from the message's last delivery to its end. It is undefined unless a consumer has ended it. */
+  /**
+   * The time in milliseconds from the message's last delivery until it left the queue. It is undefined unless it left at a consumer, for
+   * example by an acknowledgement.
+   */
   readonly tookMs: number | undefined;
   /** The name of the client that is processing the message, or that made the last attempt. It is undefined if there is none. */
   readonly worker: string | undefined;
   /** The reason that a consumer gave for the last failure, if any. In the state `done`, it says why the result was dropped. */
   readonly reason: string | undefined;
-  /** The progress that a consumer has last saved with `saveProgress`. It is undefined if there is none, or if the message has ended. */
+  /**
+   * The progress that a consumer has last saved with `saveProgress`. It is undefined if there is none, or if the message has left the
+   * queue.
+   */
   readonly progress: { readonly value: unknown; readonly percent: number | undefined; readonly time: Date } | undefined;
   /** True if the message was cancelled while a consumer was processing it. It will not be retried. */
   readonly isCancelled: boolean;
-  /** The time back to which the queue remembers ended messages. A message that ended earlier has the state `unknown`. */
+  /**
+   * The start of the period, up to now, for which the queue remembers the states of messages that have left it. A message that left earlier
+   * has the state `unknown`. It is undefined if the queue records no states.
+   */
   readonly trackedSince: Date | undefined;
   /** The number of copies of the message that `cancel` has deleted from dead-letter queues. It is absent if there were none. */
   readonly deletedDeadLetters?: number;

@@ -30,11 +30,14 @@ export interface JobSettings
   readonly retryMultiplier?: number;
   /** The maximum percentage by which each retry delay is randomly shortened, to spread out retries. Default: 20. */
   readonly retryJitter?: number;
-  /** How long the queue keeps the states and results of ended jobs, as a duration such as `12h` or `7D`. Default: one day. */
+  /** How long after the end of a job the queue keeps its state and result, as a duration such as `12h` or `7D`. Default: one day. */
   readonly track?: string;
   /** The maximum number of ended jobs whose states and results are kept. The oldest are deleted first. Default: 100,000. */
   readonly trackMax?: number;
-  /** How long after the publish of a job another one with the same id is dropped, in milliseconds. At most 7 days. Default: one day. */
+  /**
+   * The deduplication window in milliseconds, at most 7 days. It starts when a job is published; another job with the same id is dropped
+   * within it. Default: one day.
+   */
   readonly cacheTtlMs?: number;
   /** The maximum number of job ids that the queue remembers for deduplication. Default: 100,000. */
   readonly cacheSize?: number;
@@ -42,7 +45,9 @@ export interface JobSettings
   readonly maxMessages?: number;
 }
 
-/** The options of `Warren.jobs`. `groupHeader` and `maxPriority` cannot be changed after the queue is created. */
+/**
+ * The options of `Warren.jobs`, which declares a job queue. `groupHeader` and `maxPriority` cannot be changed after the queue is created.
+ */
 export interface JobsOptions<Data = unknown, Input = Data>
   extends JobSettings,
     Pick<QueueArgumentOptions, 'groupHeader' | 'maxPriority'> {

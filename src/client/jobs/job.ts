@@ -10,7 +10,8 @@ export const ID_HEADER = 'x-deduplication-header';
 /** The current attempt at a job. A worker's handler gets it as its second argument. */
 export interface Job {
   /**
-   * The job's id, which is the same in all attempts. It is undefined only if another kind of client has published the job without an id.
+   * The job's id, which is the same in all attempts. It is undefined only if the job was published without an id, for example by an AMQP
+   * client.
    */
   readonly id: string | undefined;
   /** The number of this attempt, starting at 1. Earlier attempts that did not count as failures, such as at a shutdown, are not counted. */
@@ -19,14 +20,14 @@ export interface Job {
   readonly headers: Readonly<Record<string, Value>>;
   /**
    * A signal to stop working on the job. It is aborted when the worker's `timeoutMs` has passed, when the job is cancelled, when `stop`
-   * reaches its timeout, or when the worker has been unable to reach the cluster for too long.
+   * reaches its timeout, or when the worker has been unable to reach the cluster for so long that the job may be given to another worker.
    */
   readonly signal: AbortSignal;
   /** The value that this or an earlier attempt has last saved with `saveProgress`. It is undefined if there is none. */
   readonly progress: unknown;
   /**
-   * Saves a checkpoint of at most 4 KiB as JSON, which the next attempt finds in `progress`, and `status` returns. `percent`, from 0 to
-   * 100, is shown to operators.
+   * Saves a checkpoint of at most 4 KiB as JSON, for this job. The next attempt finds it in `progress`, and `JobHandle.status` returns it.
+   * `percent`, from 0 to 100, is shown to operators.
    */
   saveProgress(progress: unknown, options?: { readonly percent?: number }): Promise<void>;
   /**

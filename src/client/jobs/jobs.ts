@@ -15,11 +15,11 @@ import type { Declaration, EffectiveArguments } from './job-declaration.ts';
 import { type Schema, validated } from './schema.ts';
 import { WORK, Worker, type WorkOptions } from './worker.ts';
 
-/** The options of `Jobs.publish`. */
+/** The options of one job, such as its id and its delay, for `Jobs.publish`. */
 export interface JobOptions extends Pick<PublishOptions, 'delayMs' | 'headers' | 'signal'> {
   /**
    * The job's id, for its state and for deduplication. A job is dropped as a duplicate if one with the same id is still waiting, or was
-   * published within the queue's `cacheTtlMs` (by default a day). Default: a random UUID.
+   * published less than the queue's `cacheTtlMs` ago (by default a day). Default: a random UUID.
    */
   readonly id?: string;
   /**
@@ -31,19 +31,19 @@ export interface JobOptions extends Pick<PublishOptions, 'delayMs' | 'headers' |
   readonly priority?: number;
 }
 
-/** Says when a schedule publishes its job. Set either `cron` or `every`. */
+/** The times at which `Jobs.schedule` publishes a recurring job. Set either `cron` or `every`. */
 export interface ScheduleOptions {
-  /** The times of the runs as a cron expression, such as `0 3 * * *`. */
+  /** The times at which the job is published, as a cron expression, such as `0 3 * * *`. */
   readonly cron?: string;
-  /** The interval between runs, such as `30s`, `10m`, `1h` or `7d`. */
+  /** The interval at which the job is published, such as `30s`, `10m`, `1h` or `7d`. */
   readonly every?: string;
   /** The time zone of `cron`, such as `Europe/Berlin`. Default: UTC. */
   readonly zone?: string;
-  /** Which of the runs that were missed while the cluster was down are made up afterwards. Default: `last`. */
+  /** The scheduled jobs to publish late if the cluster was down at their times: `none`, only the `last` one, or `all`. Default: `last`. */
   readonly missed?: 'none' | 'last' | 'all';
   /**
-   * A job id for all runs, which prevents overlaps: a run is skipped while the previous one is waiting or running. By default, each run
-   * has its own id, and none is skipped.
+   * A fixed id for all jobs of the schedule, which prevents overlaps: a job is skipped while the previous one is waiting or running. By
+   * default, each job has its own id, and none is skipped.
    */
   readonly id?: string;
 }
@@ -76,8 +76,8 @@ export class JobHandle<Result = unknown> {
   }
 
   /**
-   * Waits until the job is done, and returns its handler's return value. Rejects with `NO_RESULT` if the job has finally failed, was
-   * cancelled, or is unknown.
+   * Waits until the job is done, and returns its handler's return value. Rejects with `NO_RESULT` if the job has failed with no retry left,
+   * was cancelled, or is unknown.
    */
   async result(options?: WaitOptions): Promise<Result> {
     return (await this.#queue.result(this.id, checked<WaitOptions>('result', options, WAIT))) as Result;
@@ -104,7 +104,7 @@ export class JobHandle<Result = unknown> {
  * differs from `Data` only if a schema transforms the data.
  */
 export class Jobs<Data = unknown, Result = unknown, Input = Data> {
-  /** The underlying queue, with which you can count, purge or bind it. */
+  /** The queue that stores the jobs. Use it to count or purge the jobs, or to bind the queue to an exchange. */
   readonly queue: Queue;
   readonly #broker: Broker;
   readonly #arguments: EffectiveArguments;

@@ -12,13 +12,14 @@ import { PermanentError } from '../values/permanent-error.ts';
 import { inSpan } from '../values/tracing.ts';
 import { Attempt, type Job, RetryError } from './job.ts';
 
-/** The options of `Jobs.work`. */
+/** The options of a worker, for `Jobs.work`. */
 export interface WorkOptions {
   /** The maximum number of jobs that this worker runs at a time. Default: 1. */
   readonly concurrency?: number;
   /**
-   * The time limit for one attempt in milliseconds, at most a day. When it has passed, `job.signal` is aborted; if the handler still runs
-   * 5 seconds later, the attempt fails. Time in which `step` and `saveProgress` wait for the broker does not count. Default: no limit.
+   * The time limit for one attempt, in milliseconds from the start of the handler, at most a day. When it has passed, `job.signal` is
+   * aborted; if the handler still runs 5 seconds later, the attempt fails. Time in which `step` and `saveProgress` wait for the broker does
+   * not count. Default: no limit.
    */
   readonly timeoutMs?: number;
   /** Decides whether an error of the handler is permanent. If it returns true, the job is dead-lettered at once instead of retried. */

@@ -20,7 +20,7 @@ import { PORT, TLS_PORT, type TlsOptions } from './dial.ts';
 import type { LinkOptions } from './link.ts';
 import type { Listeners } from './notices.ts';
 
-/** The options of `connect`. */
+/** The options of `connect`: the login, the virtual host, TLS, and the client's name and callbacks. */
 export interface ConnectOptions extends Listeners {
   /** The user name to log in with. Default: `guest`, or the user named in the client certificate if `tls` has one. */
   readonly user?: string;
@@ -31,7 +31,7 @@ export interface ConnectOptions extends Listeners {
    * once more if the token is refused.
    */
   readonly token?: () => string | Promise<string>;
-  /** The virtual host. Default: `/`. */
+  /** The virtual host to connect to. Default: `/`. */
   readonly vhost?: string;
   /** A name for this client, which operators see in lists of connections and in job states. */
   readonly name?: string;
@@ -46,12 +46,12 @@ export interface ConnectOptions extends Listeners {
    */
   readonly tls?: boolean | TlsOptions;
   /**
-   * How long `connect` and declarations keep trying the nodes, in milliseconds. Publishes and consumers wait without a limit. Default:
-   * 30,000.
+   * The time limit in milliseconds for each call of `connect`, and for each declaration of a queue or exchange, to reach a node. Publishes
+   * and consumers wait for a node without a limit. Default: 30,000.
    */
   readonly timeoutMs?: number;
   /**
-   * Pass the module `@opentelemetry/api` to enable tracing: jobs then carry their trace context, and each publish and attempt gets a
+   * The module `@opentelemetry/api`. Pass it to enable tracing: jobs then carry their trace context, and each publish and attempt gets a
    * span.
    */
   readonly otel?: OpenTelemetry;

@@ -3,8 +3,8 @@ import type { Warn } from '../values/checks.ts';
 import { WarrenError } from '../values/errors.ts';
 
 /**
- * The state of a client's connection. It is `connected` while a node serves the client, `reconnecting` while the client looks for a node
- * and calls wait, and `closed` after the application has closed the client.
+ * The state of a client's connection. It is `connected` while a node serves the client, `reconnecting` while the client looks for another
+ * node (your calls wait meanwhile), and `closed` after the application has closed the client.
  */
 export type ConnectionState = 'connected' | 'reconnecting' | 'closed';
 

@@ -3,7 +3,7 @@ import { table, type Value } from '../values/fields.ts';
 import type { Body, PublishOptions } from '../values/outgoing.ts';
 import type { Broker } from './broker.ts';
 
-/** The options of `Warren.exchange`. */
+/** The settings with which `Warren.exchange` declares an exchange. */
 export interface ExchangeOptions {
   /** Whether the exchange is declared as durable, so that it survives restarts. Default: true. */
   readonly durable?: boolean;

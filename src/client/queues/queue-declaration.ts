@@ -5,7 +5,7 @@ import { WarrenError } from '../values/errors.ts';
 import { table, toFields, type Value } from '../values/fields.ts';
 import type { Broker } from './broker.ts';
 
-/** The options of `Warren.queue`. */
+/** The settings with which `Warren.queue` declares a queue. */
 export interface QueueOptions extends QueueArgumentOptions {
   /** If true, the queue is replicated and stored on disk. If false, it exists only in the memory of one node. Default: true. */
   readonly durable?: boolean;

@@ -83,14 +83,14 @@ export class Queue {
     return countUnfinished(this.#broker.link, this.name, record('headers', headers ?? {}));
   }
 
-  /** Returns the current state of the message with this id. The queue needs the option `track`. */
+  /** Returns the current state of the message with this id. The queue must record message states (its option `track`). */
   async status(messageId: string): Promise<MessageState> {
     return messageState(this.#broker.questions, this.name, idOf(messageId));
   }
 
   /**
-   * Yields the current state of a message, and then each change until the message has ended or the signal is aborted. States that last
-   * only a few milliseconds can be skipped. The queue needs the option `track`.
+   * Yields the current state of a message, and then each change until the message has left the queue or the signal is aborted. States that
+   * last only a few milliseconds can be skipped. The queue must record message states (its option `track`).
    */
   watch(messageId: string, options?: WaitOptions): AsyncGenerator<MessageState, void, undefined> {
     const { signal } = this.#broker.options('watch', options, WAIT);
@@ -98,8 +98,9 @@ export class Queue {
   }
 
   /**
-   * Waits until the message is acknowledged, and returns the result that its consumer has passed to `ack`. Rejects with `NO_RESULT` if
-   * the message is unknown or ends in another way, and with `ABORTED` if the signal is aborted. The queue needs the option `track`.
+   * Waits until the message is acknowledged, and returns the result that its consumer has passed to `ack`. Rejects with `NO_RESULT` if the
+   * message is unknown or leaves the queue in another way, and with `ABORTED` if the signal is aborted. The queue must record message
+   * states (its option `track`).
    */
   async result(messageId: string, options?: WaitOptions): Promise<unknown> {
     const { signal } = this.#broker.options('result', options, WAIT);
@@ -108,7 +109,7 @@ export class Queue {
 
   /**
    * Cancels the message with this id, and returns its new state. A waiting message is deleted, and one that is being processed is not
-   * retried. If it has already failed, it is deleted from the dead-letter queue. The queue needs the option `track`.
+   * retried. If it has already failed, it is deleted from the dead-letter queue. The queue must record message states (its option `track`).
    */
   async cancel(messageId: string): Promise<MessageState> {
     return cancelMessage(this.#broker.questions, this.name, idOf(messageId));

@@ -38,27 +38,36 @@ export type ErrorCode =
   | 'UNROUTABLE'
   /** A queue has refused the message, for example because it is full. */
   | 'REJECTED'
-  /** A message was not acknowledged in time. A consumer loses all its messages to the queue; a worker loses only the overdue job. */
+  /**
+   * A message was not acknowledged within the acknowledgement timeout. For a `Consumer`, all its unacknowledged messages are requeued. For
+   * a `Worker`, only the overdue job is.
+   */
   | 'ACKNOWLEDGEMENT_TIMEOUT'
   /** The client has stopped waiting for the confirm of a publish. The message may or may not be in its queue. */
   | 'UNCONFIRMED'
-  /** `result` has nothing to return, because the job has finally failed, was cancelled, or is unknown. */
+  /** `result` has nothing to return, because the job has failed with no retry left, was cancelled, or is unknown. */
   | 'NO_RESULT'
-  /** A signal has aborted a publish before it was sent, or has aborted the wait for a result. */
+  /** The caller's `AbortSignal` has aborted a publish before it was sent, or has aborted the wait for a result. */
   | 'ABORTED'
-  /** Too many publishes are waiting in this client, or too many requests are waiting on the node. */
+  /** A limit on pending work is reached: too many publishes are waiting in this client, or too many requests on the node. */
   | 'TOO_MANY'
   /** The abort reason of `Message.signal` or `Job.signal` if the message was cancelled, or was requeued for another attempt. */
   | 'CANCELLED'
   /** The client or the consumer is closed. */
   | 'CLOSED'
-  /** The cluster runs a release that does not support this call yet. */
+  /** The cluster runs a version of Warren that does not support this call yet. */
   | 'NOT_IMPLEMENTED'
   /** The abort reason of `Job.signal` if the attempt has taken longer than the worker's `timeoutMs`. */
   | 'TIMEOUT'
-  /** A job's handler has thrown the error in `cause`. This code is only passed to `onError`. */
+  /**
+   * A job's handler has thrown an error, which is in this error's `cause`. No call throws this code; it is only passed to the option
+   * `onError` of `connect`.
+   */
   | 'JOB_FAILED'
-  /** A call has succeeded, but needs attention, for example because an option was ignored. This code is only passed to `onError`. */
+  /**
+   * A call has succeeded, but needs attention, for example because an option was ignored. No call throws this code; it is only passed to
+   * the option `onError` of `connect`.
+   */
   | 'WARNING'
   | (string & {});
 

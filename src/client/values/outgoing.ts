@@ -16,7 +16,10 @@ export type Body = string | Uint8Array | object | number | boolean | null;
 export interface MessageProperties {
   /** The application's headers, by name. */
   readonly headers?: Readonly<Record<string, Value>>;
-  /** The application's id for the message. A queue with the option `track` records the message's state under this id. */
+  /**
+   * The application's id for the message. A queue with the option `track` records the message's state, such as `waiting` or `done`, under
+   * this id.
+   */
   readonly messageId?: string;
   /** The message group, such as a customer's id. A queue with `groupHeader: 'x-group'` delivers the messages of a group in order. */
   readonly group?: string;
@@ -40,7 +43,7 @@ export interface MessageProperties {
 
 /** The properties of a message, and the options for publishing it. */
 export interface PublishOptions extends MessageProperties {
-  /** The delay in milliseconds before consumers can get the message, at most a year. Default: no delay. */
+  /** The delay in milliseconds from the publish until consumers can get the message, at most a year. Default: no delay. */
   readonly delayMs?: number;
   /**
    * The time to live (TTL) in milliseconds: the message expires if it waits in a queue for longer. Default: only the queue's TTL applies.

@@ -86,7 +86,7 @@ export const CallApiResponseSchema: GenMessage<CallApiResponse> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 1);
 
 /**
- * The request of GetStatus.
+ * The request of GetStatus, which returns the state of the cluster. It has no fields.
  *
  * @generated from message warren.v1.GetStatusRequest
  */
@@ -142,8 +142,8 @@ export type GetStatusResponse = Message<"warren.v1.GetStatusResponse"> & {
   queueCount: number;
 
   /**
-   * The number of messages that are ready for delivery, in all queues. It is absent while a shard has no leader that
-   * answers. Non-durable queues on nodes that do not answer are not counted.
+   * The number of messages that are ready for delivery, in all queues. It is absent while some replicated queues have
+   * no leader that answers. Non-durable queues on nodes that do not answer are not counted.
    *
    * @generated from field: optional uint64 ready = 7;
    */
@@ -195,7 +195,7 @@ export type GetStatusResponse = Message<"warren.v1.GetStatusResponse"> & {
 
   /**
    * The problems that an operator should look at, errors first. Users without the tag `monitoring` or `administrator`
-   * see only problems of nodes and shards.
+   * see only problems of nodes and of replication, not those of single queues.
    *
    * @generated from field: repeated warren.v1.Concern concerns = 14;
    */
@@ -239,7 +239,7 @@ export type HistorySum = Message<"warren.v1.HistorySum"> & {
   queues: number;
 
   /**
-   * The number of messages in all histories.
+   * The number of past messages that all queues together keep in their histories.
    *
    * @generated from field: uint64 messages = 2;
    */
@@ -288,7 +288,7 @@ export type Concern = Message<"warren.v1.Concern"> & {
   text: string;
 
   /**
-   * The recommended next step, for people.
+   * What an operator should do about the problem, as a text for people.
    *
    * @generated from field: string next = 3;
    */
@@ -309,14 +309,14 @@ export const ConcernSchema: GenMessage<Concern> = /*@__PURE__*/
  */
 export const Concern_Level = {
   /**
-   * Never sent by a node.
+   * The unused default value. The broker never sends it.
    *
    * @generated from enum value: LEVEL_UNSPECIFIED = 0;
    */
   UNSPECIFIED: 0,
 
   /**
-   * Something does not work now.
+   * A part of the cluster, such as a node or a queue, does not work now.
    *
    * @generated from enum value: LEVEL_ERROR = 1;
    */
@@ -366,7 +366,7 @@ export type DroppingQueue = Message<"warren.v1.DroppingQueue"> & {
   queue: string;
 
   /**
-   * The total number of messages that the queue has dropped, not only in the last hour.
+   * The total number of messages that the queue has dropped since it was created, not only in the last hour.
    *
    * @generated from field: uint64 dropped = 3;
    */
@@ -423,7 +423,7 @@ export type StuckQueue = Message<"warren.v1.StuckQueue"> & {
   exchange: string;
 
   /**
-   * The number of dead letters that are waiting.
+   * The number of this queue's dead letters that wait to be sent to their target.
    *
    * @generated from field: uint32 dead_letters = 4;
    */
@@ -445,7 +445,8 @@ export const StuckQueueSchema: GenMessage<StuckQueue> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 7);
 
 /**
- * The request of FinishUpgrade.
+ * The request of FinishUpgrade, which enables the features of the new release after a rolling upgrade. It has no
+ * fields.
  *
  * @generated from message warren.v1.FinishUpgradeRequest
  */
@@ -460,13 +461,14 @@ export const FinishUpgradeRequestSchema: GenMessage<FinishUpgradeRequest> = /*@_
   messageDesc(file_warren_v1_admin, 8);
 
 /**
- * The response of FinishUpgrade.
+ * The response of FinishUpgrade: the feature level that the cluster now has.
  *
  * @generated from message warren.v1.FinishUpgradeResponse
  */
 export type FinishUpgradeResponse = Message<"warren.v1.FinishUpgradeResponse"> & {
   /**
-   * The cluster's feature level (behaviour version) after the upgrade, as in `UpgradeStatus.version`.
+   * The cluster's feature level after the upgrade: a number that rises with new releases, and decides which features
+   * are enabled.
    *
    * @generated from field: uint32 version = 1;
    */
@@ -481,7 +483,7 @@ export const FinishUpgradeResponseSchema: GenMessage<FinishUpgradeResponse> = /*
   messageDesc(file_warren_v1_admin, 9);
 
 /**
- * The request of ChangeMember.
+ * The request of ChangeMember, which drains a node, stops draining it, or removes it from the cluster.
  *
  * @generated from message warren.v1.ChangeMemberRequest
  */
@@ -494,7 +496,7 @@ export type ChangeMemberRequest = Message<"warren.v1.ChangeMemberRequest"> & {
   name: string;
 
   /**
-   * The state that the node should have. It is required.
+   * Whether the node should stay in the cluster, be drained, or be removed. It is required.
    *
    * @generated from field: warren.v1.ChangeMemberRequest.Standing standing = 2;
    */
@@ -515,7 +517,7 @@ export const ChangeMemberRequestSchema: GenMessage<ChangeMemberRequest> = /*@__P
  */
 export const ChangeMemberRequest_Standing = {
   /**
-   * Not allowed: the call fails with INVALID_ARGUMENT.
+   * The default value, which is not allowed: the call fails with INVALID_ARGUMENT.
    *
    * @generated from enum value: STANDING_UNSPECIFIED = 0;
    */
@@ -529,15 +531,16 @@ export const ChangeMemberRequest_Standing = {
   STAYING: 1,
 
   /**
-   * The node is drained: its shards move to other nodes. ListMembers shows how many are left.
+   * The node is drained: its shards (replication groups of queues) move to other nodes. ListMembers shows how many
+   * are left.
    *
    * @generated from enum value: STANDING_LEAVING = 2;
    */
   LEAVING: 2,
 
   /**
-   * The node is removed from the cluster. It must have no shards left, and cannot rejoin with the same data
-   * directory.
+   * The node is removed from the cluster. It must have been drained (STANDING_LEAVING) of all its replicas, and
+   * cannot rejoin with the same data directory.
    *
    * @generated from enum value: STANDING_REMOVED = 3;
    */
@@ -553,7 +556,7 @@ export const ChangeMemberRequest_StandingSchema: GenEnum<ChangeMemberRequest_Sta
   enumDesc(file_warren_v1_admin, 10, 0);
 
 /**
- * The response of ChangeMember.
+ * The empty response of ChangeMember, which confirms that the cluster has accepted the node's new state.
  *
  * @generated from message warren.v1.ChangeMemberResponse
  */
@@ -568,7 +571,7 @@ export const ChangeMemberResponseSchema: GenMessage<ChangeMemberResponse> = /*@_
   messageDesc(file_warren_v1_admin, 11);
 
 /**
- * The request of ListMembers.
+ * The request of ListMembers, which lists the nodes of the cluster. It has no fields.
  *
  * @generated from message warren.v1.ListMembersRequest
  */
@@ -583,7 +586,7 @@ export const ListMembersRequestSchema: GenMessage<ListMembersRequest> = /*@__PUR
   messageDesc(file_warren_v1_admin, 12);
 
 /**
- * The response of ListMembers.
+ * The response of ListMembers: the nodes of the cluster, and the availability zones that it cannot afford to lose.
  *
  * @generated from message warren.v1.ListMembersResponse
  */
@@ -596,7 +599,8 @@ export type ListMembersResponse = Message<"warren.v1.ListMembersResponse"> & {
   members: Member[];
 
   /**
-   * The availability zones whose failure would leave some shards without a majority of their replicas.
+   * The availability zones whose failure would leave some shards (replication groups of queues) without a majority of
+   * their replicas.
    *
    * @generated from field: repeated warren.v1.ZoneLoss zone_losses = 2;
    */
@@ -611,7 +615,8 @@ export const ListMembersResponseSchema: GenMessage<ListMembersResponse> = /*@__P
   messageDesc(file_warren_v1_admin, 13);
 
 /**
- * An availability zone whose failure would make some shards, and so their queues, unavailable.
+ * An availability zone whose failure would make some queues unavailable, because they would lose the majority of their
+ * replicas.
  *
  * @generated from message warren.v1.ZoneLoss
  */
@@ -624,7 +629,8 @@ export type ZoneLoss = Message<"warren.v1.ZoneLoss"> & {
   zone: string;
 
   /**
-   * The ids of the shards that would have no majority without the nodes of this zone.
+   * The ids of the shards (replication groups of queues) that would have no majority of their replicas without the
+   * nodes of this zone.
    *
    * @generated from field: repeated uint32 shards = 2;
    */
@@ -673,36 +679,37 @@ export type Member = Message<"warren.v1.Member"> & {
   up: boolean;
 
   /**
-   * The number of shards of which the node has a replica, or is assigned one.
+   * The number of shards (replication groups of queues) of which the node has a replica, or is assigned one.
    *
    * @generated from field: uint32 shards = 5;
    */
   shards: number;
 
   /**
-   * The number of shards of which the node is the leader.
+   * The number of shards (replication groups of queues) of which the node is the leader.
    *
    * @generated from field: uint32 leads = 6;
    */
   leads: number;
 
   /**
-   * The number of shards whose replica on this node is still catching up, and does not count towards a majority yet.
+   * The number of shards (replication groups of queues) whose replica on this node is still catching up, and does not
+   * count towards a majority yet.
    *
    * @generated from field: uint32 filling = 7;
    */
   filling: number;
 
   /**
-   * The ids of the shards that would have no majority without this node; 0 stands for the cluster's metadata. If the
-   * list is empty, the node can be stopped without an outage.
+   * The ids of the shards (replication groups of queues) that would have no majority of their replicas without this
+   * node; 0 stands for the cluster's metadata. If the list is empty, the node can be stopped without an outage.
    *
    * @generated from field: repeated uint32 needed_by = 8;
    */
   neededBy: number[];
 
   /**
-   * True if the node is being drained: its shards are moving to other nodes.
+   * True if the node is being drained: its replicas of queues are moving to other nodes.
    *
    * @generated from field: bool leaving = 9;
    */
@@ -716,8 +723,8 @@ export type Member = Message<"warren.v1.Member"> & {
   zone: string;
 
   /**
-   * The resource that is or was too slow for the node to lead shards: `disk`, `cpu` or `network`. It is empty if the
-   * node is not slow.
+   * The resource for which the cluster has marked this node as too slow to be a leader of queues: `disk`, `cpu` or
+   * `network`. It is empty if the node is not marked as slow.
    *
    * @generated from field: string slow = 11;
    */
@@ -731,8 +738,8 @@ export type Member = Message<"warren.v1.Member"> & {
   stopping: boolean;
 
   /**
-   * The workers whose running jobs the node waits for before it shuts down, as texts for people. It is empty unless the
-   * node is stopping.
+   * The workers (consumers) whose running jobs the node waits for before it shuts down, as texts for people. It is
+   * empty unless the node is stopping.
    *
    * @generated from field: repeated string waits_for = 13;
    */
@@ -753,15 +760,16 @@ export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
  */
 export type UpgradeStatus = Message<"warren.v1.UpgradeStatus"> & {
   /**
-   * The cluster's current feature level (behaviour version). A node whose release does not support this level cannot
-   * join.
+   * The cluster's current feature level: a number that rises with new releases, and decides which features are enabled.
+   * A node whose release does not support this level cannot join.
    *
    * @generated from field: uint32 version = 1;
    */
   version: number;
 
   /**
-   * The highest feature level that any node supports. It equals `version` if there is no upgrade to finish.
+   * The highest feature level (see `version`) that the release of any node supports. It equals `version` if there is no
+   * upgrade to finish.
    *
    * @generated from field: uint32 newest_version = 2;
    */
@@ -846,7 +854,7 @@ export type NodeStatus = Message<"warren.v1.NodeStatus"> & {
   pid?: number;
 
   /**
-   * True if the node answers.
+   * True if this node is running, and has answered the request for its status.
    *
    * @generated from field: bool up = 4;
    */
@@ -881,16 +889,16 @@ export type NodeStatus = Message<"warren.v1.NodeStatus"> & {
   memoryAlarm: boolean;
 
   /**
-   * True if the node has started with an empty data directory, and too few other nodes have their data to let it
-   * rejoin.
+   * True if the node has started with an empty data directory, and cannot rejoin the cluster, because too few of the
+   * other nodes still have their data.
    *
    * @generated from field: bool is_empty = 9;
    */
   isEmpty: boolean;
 
   /**
-   * The memory in bytes that the node uses for job states, job results and the histories of queues. It is absent if the
-   * node does not answer.
+   * The memory in bytes that the node uses for the states and results of jobs, and for the copies that queues keep of
+   * past messages (histories). It is absent if the node does not answer.
    *
    * @generated from field: optional uint64 record_bytes = 10;
    */
@@ -984,7 +992,7 @@ export const ShardStatusSchema: GenMessage<ShardStatus> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 19);
 
 /**
- * The request of ListUsers.
+ * The request of ListUsers, which lists all users of the cluster. It has no fields.
  *
  * @generated from message warren.v1.ListUsersRequest
  */
@@ -1033,7 +1041,8 @@ export type User = Message<"warren.v1.User"> & {
   name: string;
 
   /**
-   * The user's tags, such as `administrator` or `monitoring`, which grant access to the administration.
+   * The user's tags, such as `administrator` or `monitoring`, which decide what the user may do in the APIs for
+   * operators and in the web UI.
    *
    * @generated from field: repeated string tags = 2;
    */
@@ -1062,7 +1071,7 @@ export const UserSchema: GenMessage<User> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 22);
 
 /**
- * The limits of a user or a virtual host. Each applies to the whole cluster.
+ * The limits of a user or a virtual host. Each limits the sum over all nodes of the cluster.
  *
  * @generated from message warren.v1.Limits
  */
@@ -1097,7 +1106,7 @@ export const LimitsSchema: GenMessage<Limits> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 23);
 
 /**
- * The request of ListVhosts.
+ * The request of ListVhosts, which lists all virtual hosts. It has no fields.
  *
  * @generated from message warren.v1.ListVhostsRequest
  */
@@ -1182,7 +1191,7 @@ export const VhostSchema: GenMessage<Vhost> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 26);
 
 /**
- * The request of ListPermissions.
+ * The request of ListPermissions, which lists the permissions of all users in all virtual hosts. It has no fields.
  *
  * @generated from message warren.v1.ListPermissionsRequest
  */
@@ -1270,7 +1279,8 @@ export const PermissionSchema: GenMessage<Permission> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 29);
 
 /**
- * The request of ListTopicPermissions.
+ * The request of ListTopicPermissions, which lists the routing keys that users may use on topic exchanges. It has no
+ * fields.
  *
  * @generated from message warren.v1.ListTopicPermissionsRequest
  */
@@ -1355,7 +1365,7 @@ export const TopicPermissionSchema: GenMessage<TopicPermission> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 32);
 
 /**
- * The request of ListConnections.
+ * The request of ListConnections, which lists the client connections of all nodes.
  *
  * @generated from message warren.v1.ListConnectionsRequest
  */
@@ -1389,7 +1399,7 @@ export type ListConnectionsResponse = Message<"warren.v1.ListConnectionsResponse
   connections: Connection[];
 
   /**
-   * The names of the nodes that did not answer. Their clients are missing from the list.
+   * The names of the nodes that did not answer. The entries for clients of these nodes are missing from the list.
    *
    * @generated from field: repeated string silent_nodes = 2;
    */
@@ -1535,7 +1545,7 @@ export const ConnectionSchema: GenMessage<Connection> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 35);
 
 /**
- * The request of ListChannels.
+ * The request of ListChannels, which lists the channels of all client connections.
  *
  * @generated from message warren.v1.ListChannelsRequest
  */
@@ -1569,7 +1579,7 @@ export type ListChannelsResponse = Message<"warren.v1.ListChannelsResponse"> & {
   channels: Channel[];
 
   /**
-   * The names of the nodes that did not answer. Their clients are missing from the list.
+   * The names of the nodes that did not answer. The entries for clients of these nodes are missing from the list.
    *
    * @generated from field: repeated string silent_nodes = 2;
    */
@@ -1668,7 +1678,7 @@ export const ChannelSchema: GenMessage<Channel> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 38);
 
 /**
- * The request of ListConsumers.
+ * The request of ListConsumers, which lists the consumers of all queues.
  *
  * @generated from message warren.v1.ListConsumersRequest
  */
@@ -1702,7 +1712,7 @@ export type ListConsumersResponse = Message<"warren.v1.ListConsumersResponse"> &
   consumers: Consumer[];
 
   /**
-   * The names of the nodes that did not answer. Their clients are missing from the list.
+   * The names of the nodes that did not answer. The entries for clients of these nodes are missing from the list.
    *
    * @generated from field: repeated string silent_nodes = 2;
    */
@@ -1809,14 +1819,15 @@ export type Consumer = Message<"warren.v1.Consumer"> & {
   heldForMs?: bigint;
 
   /**
-   * The number of messages that the consumer has acknowledged. Automatic acknowledgements are not counted.
+   * The number of messages that the consumer has acknowledged since it started. Automatic acknowledgements are not
+   * counted.
    *
    * @generated from field: optional uint64 succeeded = 13;
    */
   succeeded?: bigint;
 
   /**
-   * The number of messages that the consumer has rejected, or has requeued as failed.
+   * The number of messages that the consumer has rejected, or has requeued as failed, since it started.
    *
    * @generated from field: optional uint64 failed = 14;
    */
@@ -1838,7 +1849,7 @@ export const ConsumerSchema: GenMessage<Consumer> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 41);
 
 /**
- * The request of ListQueues.
+ * The request of ListQueues, which lists queues with their settings and message counts.
  *
  * @generated from message warren.v1.ListQueuesRequest
  */
@@ -1937,15 +1948,15 @@ export type Queue = Message<"warren.v1.Queue"> & {
   arguments: { [key: string]: FieldValue };
 
   /**
-   * The id of the shard that stores the queue. It is absent for exclusive and non-durable queues, which exist only in
-   * the memory of one node.
+   * The id of the shard (a replication group of queues) that stores the queue. It is absent for exclusive and
+   * non-durable queues, which exist only in the memory of one node.
    *
    * @generated from field: optional uint32 shard = 8;
    */
   shard?: number;
 
   /**
-   * The name of the node that leads the queue. It is absent while no leader answers.
+   * The name of the node that has the leader among the queue's replicas. It is absent while no leader answers.
    *
    * @generated from field: optional string leader = 9;
    */
@@ -1966,7 +1977,8 @@ export type Queue = Message<"warren.v1.Queue"> & {
   unacked?: bigint;
 
   /**
-   * The number of consumers. A worker that has lost its connection but still holds jobs by a lease counts as one.
+   * The number of consumers of the queue. A disconnected consumer still counts while its unacknowledged messages stay
+   * reserved for it (a lease).
    *
    * @generated from field: optional uint32 consumers = 12;
    */
@@ -2001,93 +2013,96 @@ export type Queue = Message<"warren.v1.Queue"> & {
   operatorPolicy?: string;
 
   /**
-   * The total number of messages that have entered the queue.
+   * The total number of messages that have entered the queue since it was created.
    *
    * @generated from field: optional uint64 published = 17;
    */
   published?: bigint;
 
   /**
-   * The total number of messages that consumers have acknowledged.
+   * The total number of messages that consumers have acknowledged since the queue was created.
    *
    * @generated from field: optional uint64 acknowledged = 18;
    */
   acknowledged?: bigint;
 
   /**
-   * The total number of messages that were removed because their TTL had passed.
+   * The total number of messages that were removed because their TTL had passed, since the queue was created.
    *
    * @generated from field: optional uint64 expired = 19;
    */
   expired?: bigint;
 
   /**
-   * The total number of messages that were removed because the queue exceeded its length limit.
+   * The total number of messages that were removed because the queue exceeded its length limit, since it was created.
    *
    * @generated from field: optional uint64 maxlen = 20;
    */
   maxlen?: bigint;
 
   /**
-   * The total number of messages that consumers have rejected without requeueing them.
+   * The total number of messages that consumers have rejected without requeueing them, since the queue was created.
    *
    * @generated from field: optional uint64 rejected = 21;
    */
   rejected?: bigint;
 
   /**
-   * The total number of messages that were removed because they exceeded the delivery limit.
+   * The total number of messages that were removed because they exceeded the delivery limit, since the queue was
+   * created.
    *
    * @generated from field: optional uint64 delivery_limit = 22;
    */
   deliveryLimit?: bigint;
 
   /**
-   * The total number of messages that were purged.
+   * The total number of messages that were purged from the queue since it was created.
    *
    * @generated from field: optional uint64 purged = 23;
    */
   purged?: bigint;
 
   /**
-   * The total number of messages that operators have moved to another queue.
+   * The total number of messages that operators have moved from this queue to another one since it was created.
    *
    * @generated from field: optional uint64 moved = 24;
    */
   moved?: bigint;
 
   /**
-   * For a stream queue, the total number of old messages that its retention limits have deleted.
+   * For a stream queue, the total number of old messages that its retention limits have deleted since it was created.
    *
    * @generated from field: optional uint64 truncated = 25;
    */
   truncated?: bigint;
 
   /**
-   * The total number of dead letters of this queue that have reached all their target queues.
+   * The total number of dead letters of this queue that have reached all their target queues, since it was created.
    *
    * @generated from field: optional uint64 dead_lettered = 26;
    */
   deadLettered?: bigint;
 
   /**
-   * The total number of messages that were lost instead of being dead-lettered, because the queue has no dead-letter
-   * exchange, or because its strategy `at-most-once` allows that.
+   * The total number of messages that were dropped instead of being dead-lettered, since the queue was created. That
+   * happens if it has no dead-letter exchange, or if the target is missing or full and `x-dead-letter-strategy` is
+   * `at-most-once`.
    *
    * @generated from field: optional uint64 dropped = 27;
    */
   dropped?: bigint;
 
   /**
-   * The total number of dead letters that were dropped because they would have circulated between queues forever.
+   * The total number of dead letters that were dropped because they would have circulated between queues forever, since
+   * this queue was created.
    *
    * @generated from field: optional uint64 cycled = 28;
    */
   cycled?: bigint;
 
   /**
-   * The total number of duplicates that were confirmed but not stored, plus waiting messages that a newer one with the
-   * same id has replaced.
+   * The total number of messages that deduplication has removed since the queue was created: duplicates that were
+   * confirmed but not stored, and waiting messages that a newer one with the same id has replaced.
    *
    * @generated from field: optional uint64 deduplicated = 29;
    */
@@ -2116,8 +2131,8 @@ export type Queue = Message<"warren.v1.Queue"> & {
   pausedSinceMs?: bigint;
 
   /**
-   * The number of ready messages that must wait for earlier messages of their message group. It is absent if there are
-   * none.
+   * The number of ready messages that must wait for earlier messages of their group, in a queue that delivers each
+   * group in order (`x-group-header`). It is absent if there are none.
    *
    * @generated from field: optional uint64 behind = 33;
    */
@@ -2132,29 +2147,32 @@ export type Queue = Message<"warren.v1.Queue"> & {
   waitingSinceMs?: bigint;
 
   /**
-   * The number of past messages that the queue keeps in its history. It is absent if the queue has no history.
+   * The number of messages in the queue's history, which is the copy that it keeps of its past messages. It is absent
+   * if the queue has no history.
    *
    * @generated from field: optional uint64 history_messages = 35;
    */
   historyMessages?: bigint;
 
   /**
-   * The disk space in bytes that the queue's history takes on each replica. It is absent if the queue has no history.
+   * The disk space in bytes that the queue's history (its copy of past messages) takes on each replica. It is absent if
+   * the queue has no history.
    *
    * @generated from field: optional uint64 history_bytes = 36;
    */
   historyBytes?: bigint;
 
   /**
-   * The memory in bytes that the queue's history takes on each replica. It is absent if the queue has no history.
+   * The memory in bytes that the queue's history (its copy of past messages) takes on each replica. It is absent if the
+   * queue has no history.
    *
    * @generated from field: optional uint64 history_memory_bytes = 37;
    */
   historyMemoryBytes?: bigint;
 
   /**
-   * When the oldest message in the queue's history arrived, in milliseconds since 1970. It is absent if the queue has
-   * no history.
+   * When the oldest message in the queue's history (its copy of past messages) arrived, in milliseconds since 1970. It
+   * is absent if the queue has no history.
    *
    * @generated from field: optional uint64 history_since_ms = 38;
    */
@@ -2177,7 +2195,7 @@ export const QueueSchema: GenMessage<Queue> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 44);
 
 /**
- * The request of GetQueueSettings.
+ * The request of GetQueueSettings, which returns the effective settings of one queue.
  *
  * @generated from message warren.v1.GetQueueSettingsRequest
  */
@@ -2205,7 +2223,7 @@ export const GetQueueSettingsRequestSchema: GenMessage<GetQueueSettingsRequest> 
   messageDesc(file_warren_v1_admin, 45);
 
 /**
- * The response of GetQueueSettings.
+ * The response of GetQueueSettings: the effective settings of a queue, and the source of each.
  *
  * @generated from message warren.v1.GetQueueSettingsResponse
  */
@@ -2239,8 +2257,9 @@ export type GetQueueSettingsResponse = Message<"warren.v1.GetQueueSettingsRespon
   settings: { [key: string]: FieldValue };
 
   /**
-   * For each key of `settings`, where its value comes from: `argument`, `policy`, `additive policy`, `operator policy`,
-   * or `operator` for a rate limit that was set by a command.
+   * For each key of `settings`, where its value comes from: `argument`, `policy`, `additive policy` (one that applies
+   * in addition to the ordinary policy), `operator policy`, or `operator` (a rate limit that an operator has set
+   * directly on the queue).
    *
    * @generated from field: map<string, string> sources = 5;
    */
@@ -2255,7 +2274,7 @@ export const GetQueueSettingsResponseSchema: GenMessage<GetQueueSettingsResponse
   messageDesc(file_warren_v1_admin, 46);
 
 /**
- * The request of ListPolicies.
+ * The request of ListPolicies, which lists the policies or the operator policies.
  *
  * @generated from message warren.v1.ListPoliciesRequest
  */
@@ -2385,7 +2404,7 @@ export const PolicySchema: GenMessage<Policy> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 49);
 
 /**
- * The request of ListParameters.
+ * The request of ListParameters, which lists runtime parameters, such as the definitions of shovels.
  *
  * @generated from message warren.v1.ListParametersRequest
  */
@@ -2477,7 +2496,7 @@ export const ParameterSchema: GenMessage<Parameter> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 52);
 
 /**
- * The request of ChangeParameter.
+ * The request of ChangeParameter, which sets or deletes one policy or runtime parameter.
  *
  * @generated from message warren.v1.ChangeParameterRequest
  */
@@ -2530,7 +2549,7 @@ export const ChangeParameterRequestSchema: GenMessage<ChangeParameterRequest> = 
   messageDesc(file_warren_v1_admin, 53);
 
 /**
- * The response of ChangeParameter.
+ * The response of ChangeParameter: any warnings about the change, which has been applied.
  *
  * @generated from message warren.v1.ChangeParameterResponse
  */
@@ -2586,7 +2605,7 @@ export const ClearPolicySchema: GenMessage<ClearPolicy> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 55);
 
 /**
- * The request of ListExchanges.
+ * The request of ListExchanges, which lists the exchanges of one or all virtual hosts.
  *
  * @generated from message warren.v1.ListExchangesRequest
  */
@@ -2698,7 +2717,7 @@ export const ExchangeSchema: GenMessage<Exchange> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 58);
 
 /**
- * The request of ListBindings.
+ * The request of ListBindings, which lists the bindings of one or all virtual hosts.
  *
  * @generated from message warren.v1.ListBindingsRequest
  */
@@ -2796,7 +2815,7 @@ export const BindingSchema: GenMessage<Binding> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 61);
 
 /**
- * The request of ChangeAccess.
+ * The request of ChangeAccess, which changes one user, virtual host, permission or limit.
  *
  * @generated from message warren.v1.ChangeAccessRequest
  */
@@ -2897,7 +2916,7 @@ export const ChangeAccessRequestSchema: GenMessage<ChangeAccessRequest> = /*@__P
   messageDesc(file_warren_v1_admin, 62);
 
 /**
- * The response of ChangeAccess.
+ * The empty response of ChangeAccess, which confirms that the change has been applied.
  *
  * @generated from message warren.v1.ChangeAccessResponse
  */
@@ -3007,7 +3026,8 @@ export const PasswordHashSchema: GenMessage<PasswordHash> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 65);
 
 /**
- * A list of tags. It is a message of its own so that an empty list, which removes all tags, differs from an absent one.
+ * The tags of a user or a virtual host. The list is a message of its own so that an empty list, which removes all tags,
+ * differs from an absent one.
  *
  * @generated from message warren.v1.Tags
  */
@@ -3210,7 +3230,7 @@ export const ChangeLimitsSchema: GenMessage<ChangeLimits> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 72);
 
 /**
- * The request of CloseConnection.
+ * The request of CloseConnection, which closes one client's connection.
  *
  * @generated from message warren.v1.CloseConnectionRequest
  */
@@ -3223,7 +3243,7 @@ export type CloseConnectionRequest = Message<"warren.v1.CloseConnectionRequest">
   id: string;
 
   /**
-   * The explanation that is sent to the client.
+   * Why the connection is closed, as a text that is sent to the client.
    *
    * @generated from field: string reason = 2;
    */
@@ -3238,7 +3258,7 @@ export const CloseConnectionRequestSchema: GenMessage<CloseConnectionRequest> = 
   messageDesc(file_warren_v1_admin, 73);
 
 /**
- * The response of CloseConnection.
+ * The empty response of CloseConnection, which confirms that the node has accepted the request to close the connection.
  *
  * @generated from message warren.v1.CloseConnectionResponse
  */
@@ -3253,7 +3273,7 @@ export const CloseConnectionResponseSchema: GenMessage<CloseConnectionResponse> 
   messageDesc(file_warren_v1_admin, 74);
 
 /**
- * The request of PurgeQueue.
+ * The request of PurgeQueue, which deletes the waiting messages of a queue.
  *
  * @generated from message warren.v1.AdminServicePurgeQueueRequest
  */
@@ -3281,13 +3301,13 @@ export const AdminServicePurgeQueueRequestSchema: GenMessage<AdminServicePurgeQu
   messageDesc(file_warren_v1_admin, 75);
 
 /**
- * The response of PurgeQueue.
+ * The response of PurgeQueue: the number of messages that were deleted from the queue.
  *
  * @generated from message warren.v1.AdminServicePurgeQueueResponse
  */
 export type AdminServicePurgeQueueResponse = Message<"warren.v1.AdminServicePurgeQueueResponse"> & {
   /**
-   * The number of messages that were deleted.
+   * The number of messages that the purge has deleted from the queue.
    *
    * @generated from field: uint64 message_count = 1;
    */
@@ -3302,7 +3322,7 @@ export const AdminServicePurgeQueueResponseSchema: GenMessage<AdminServicePurgeQ
   messageDesc(file_warren_v1_admin, 76);
 
 /**
- * The request of PauseQueue.
+ * The request of PauseQueue, which stops or resumes the deliveries of a queue.
  *
  * @generated from message warren.v1.PauseQueueRequest
  */
@@ -3337,7 +3357,7 @@ export const PauseQueueRequestSchema: GenMessage<PauseQueueRequest> = /*@__PURE_
   messageDesc(file_warren_v1_admin, 77);
 
 /**
- * The response of PauseQueue.
+ * The empty response of PauseQueue, which confirms that the queue is paused or resumed.
  *
  * @generated from message warren.v1.PauseQueueResponse
  */
@@ -3352,7 +3372,7 @@ export const PauseQueueResponseSchema: GenMessage<PauseQueueResponse> = /*@__PUR
   messageDesc(file_warren_v1_admin, 78);
 
 /**
- * The request of DeleteQueue.
+ * The request of DeleteQueue, which deletes a queue with its messages and bindings.
  *
  * @generated from message warren.v1.AdminServiceDeleteQueueRequest
  */
@@ -3394,13 +3414,13 @@ export const AdminServiceDeleteQueueRequestSchema: GenMessage<AdminServiceDelete
   messageDesc(file_warren_v1_admin, 79);
 
 /**
- * The response of DeleteQueue.
+ * The response of DeleteQueue: the number of messages that were deleted with the queue.
  *
  * @generated from message warren.v1.AdminServiceDeleteQueueResponse
  */
 export type AdminServiceDeleteQueueResponse = Message<"warren.v1.AdminServiceDeleteQueueResponse"> & {
   /**
-   * The number of waiting messages that were deleted with the queue.
+   * The number of ready and delayed messages that were deleted with the queue.
    *
    * @generated from field: uint64 message_count = 1;
    */
@@ -3415,7 +3435,8 @@ export const AdminServiceDeleteQueueResponseSchema: GenMessage<AdminServiceDelet
   messageDesc(file_warren_v1_admin, 80);
 
 /**
- * The request of ListDelayedMessages.
+ * The request of ListDelayedMessages, which lists the messages that wait in an exchange of the type
+ * `x-delayed-message`.
  *
  * @generated from message warren.v1.ListDelayedMessagesRequest
  */
@@ -3428,14 +3449,14 @@ export type ListDelayedMessagesRequest = Message<"warren.v1.ListDelayedMessagesR
   vhost: string;
 
   /**
-   * The name of an exchange of the type `x-delayed-message`.
+   * The name of the exchange in which the messages wait. It must be of the type `x-delayed-message`.
    *
    * @generated from field: string exchange = 2;
    */
   exchange: string;
 
   /**
-   * The `next_page` of the previous response. Leave it empty for the first page.
+   * The token for the page to return: the `next_page` of the previous response. Leave it empty for the first page.
    *
    * @generated from field: string page = 3;
    */
@@ -3450,7 +3471,7 @@ export const ListDelayedMessagesRequestSchema: GenMessage<ListDelayedMessagesReq
   messageDesc(file_warren_v1_admin, 81);
 
 /**
- * The response of ListDelayedMessages.
+ * The response of ListDelayedMessages: one page of the messages that wait in the exchange.
  *
  * @generated from message warren.v1.ListDelayedMessagesResponse
  */
@@ -3534,7 +3555,8 @@ export const DelayedMessageSchema: GenMessage<DelayedMessage> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 83);
 
 /**
- * The request of CancelDelayedMessages.
+ * The request of CancelDelayedMessages, which deletes messages that wait in an exchange of the type
+ * `x-delayed-message`.
  *
  * @generated from message warren.v1.CancelDelayedMessagesRequest
  */
@@ -3547,7 +3569,7 @@ export type CancelDelayedMessagesRequest = Message<"warren.v1.CancelDelayedMessa
   vhost: string;
 
   /**
-   * The name of an exchange of the type `x-delayed-message`.
+   * The name of the exchange in which the messages wait. It must be of the type `x-delayed-message`.
    *
    * @generated from field: string exchange = 2;
    */
@@ -3576,7 +3598,7 @@ export const CancelDelayedMessagesRequestSchema: GenMessage<CancelDelayedMessage
   messageDesc(file_warren_v1_admin, 84);
 
 /**
- * The response of CancelDelayedMessages.
+ * The response of CancelDelayedMessages: the number of messages that were deleted from the exchange.
  *
  * @generated from message warren.v1.CancelDelayedMessagesResponse
  */
@@ -3597,7 +3619,7 @@ export const CancelDelayedMessagesResponseSchema: GenMessage<CancelDelayedMessag
   messageDesc(file_warren_v1_admin, 85);
 
 /**
- * The request of BrowseMessages.
+ * The request of BrowseMessages, which reads a page of a queue's messages without consuming them.
  *
  * @generated from message warren.v1.BrowseMessagesRequest
  */
@@ -3632,7 +3654,7 @@ export type BrowseMessagesRequest = Message<"warren.v1.BrowseMessagesRequest"> &
   bodyBytesMax: number;
 
   /**
-   * The `next_page` of the previous response. Leave it empty for the first page.
+   * The token for the page to return: the `next_page` of the previous response. Leave it empty for the first page.
    *
    * @generated from field: string page = 5;
    */
@@ -3647,7 +3669,7 @@ export const BrowseMessagesRequestSchema: GenMessage<BrowseMessagesRequest> = /*
   messageDesc(file_warren_v1_admin, 86);
 
 /**
- * The response of BrowseMessages.
+ * The response of BrowseMessages: one page of the queue's messages.
  *
  * @generated from message warren.v1.BrowseMessagesResponse
  */
@@ -3675,7 +3697,8 @@ export const BrowseMessagesResponseSchema: GenMessage<BrowseMessagesResponse> = 
   messageDesc(file_warren_v1_admin, 87);
 
 /**
- * The request of ListGroups.
+ * The request of ListGroups, which lists the largest message groups of a queue. A group is the messages with the same
+ * value in the queue's group header.
  *
  * @generated from message warren.v1.ListGroupsRequest
  */
@@ -3688,7 +3711,7 @@ export type ListGroupsRequest = Message<"warren.v1.ListGroupsRequest"> & {
   vhost: string;
 
   /**
-   * The name of a queue with the argument `x-group-header`.
+   * The name of the queue whose message groups are listed. It must have the argument `x-group-header`.
    *
    * @generated from field: string queue = 2;
    */
@@ -3710,7 +3733,7 @@ export const ListGroupsRequestSchema: GenMessage<ListGroupsRequest> = /*@__PURE_
   messageDesc(file_warren_v1_admin, 88);
 
 /**
- * The response of ListGroups.
+ * The response of ListGroups: the largest message groups of the queue, and the number of all its groups.
  *
  * @generated from message warren.v1.ListGroupsResponse
  */
@@ -3804,7 +3827,8 @@ export type Group = Message<"warren.v1.Group"> & {
   out: bigint;
 
   /**
-   * How long the group's next undelivered message has been ready, in milliseconds. It is absent if none is ready.
+   * How long the group's next undelivered message has been waiting since it became ready for delivery, in milliseconds.
+   * It is absent if none is ready.
    *
    * @generated from field: optional uint64 ready_ms = 9;
    */
@@ -3819,7 +3843,7 @@ export const GroupSchema: GenMessage<Group> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 90);
 
 /**
- * The request of FindMessages.
+ * The request of FindMessages, which searches a queue for messages without consuming them.
  *
  * @generated from message warren.v1.FindMessagesRequest
  */
@@ -3854,7 +3878,7 @@ export type FindMessagesRequest = Message<"warren.v1.FindMessagesRequest"> & {
   bodyBytesMax: number;
 
   /**
-   * The `next_page` of the previous response. Leave it empty for the first page.
+   * The token for the page to return: the `next_page` of the previous response. Leave it empty for the first page.
    *
    * @generated from field: string page = 5;
    */
@@ -3876,7 +3900,7 @@ export const FindMessagesRequestSchema: GenMessage<FindMessagesRequest> = /*@__P
   messageDesc(file_warren_v1_admin, 91);
 
 /**
- * The response of FindMessages.
+ * The response of FindMessages: one page of the queue's messages that match the filter.
  *
  * @generated from message warren.v1.FindMessagesResponse
  */
@@ -3911,23 +3935,25 @@ export const FindMessagesResponseSchema: GenMessage<FindMessagesResponse> = /*@_
   messageDesc(file_warren_v1_admin, 92);
 
 /**
- * A filter for the messages of a queue. A message must meet all conditions that are set. The time of a message is when
- * it was last dead-lettered, or else its timestamp, or else when it arrived in the queue.
+ * A filter for the messages of a queue. A message must meet all conditions that are set. Conditions on time use the
+ * time at which a message was last dead-lettered. For other messages, they use the timestamp property, or without one
+ * the arrival in the queue.
  *
  * @generated from message warren.v1.Search
  */
 export type Search = Message<"warren.v1.Search"> & {
   /**
    * The headers that a message must have, with their values as strings. An empty value matches any value. An empty name
-   * matches the value in any header, in the message id and in the correlation id. The name `@id` matches only the id of
-   * the job.
+   * matches the value in any header, in the message id and in the correlation id. The name `@id` stands for the id
+   * under which a queue records the message's job state.
    *
    * @generated from field: map<string, string> where = 1;
    */
   where: { [key: string]: string };
 
   /**
-   * Matches messages that were dead-lettered, or else published, more than this many milliseconds ago.
+   * Matches messages that were dead-lettered (or published, if they are not dead letters) more than this many
+   * milliseconds ago.
    *
    * @generated from field: optional uint64 older_than_ms = 2;
    */
@@ -3956,37 +3982,41 @@ export type Search = Message<"warren.v1.Search"> & {
   key?: string;
 
   /**
-   * Matches messages that were dead-lettered, or else published, at most this many milliseconds ago.
+   * Matches messages that were dead-lettered (or published, if they are not dead letters) at most this many
+   * milliseconds ago.
    *
    * @generated from field: optional uint64 newer_than_ms = 6;
    */
   newerThanMs?: bigint;
 
   /**
-   * Matches messages that were dead-lettered, or else published, at or after this time, in milliseconds since 1970.
+   * Matches messages that were dead-lettered (or published, if they are not dead letters) at or after this time, in
+   * milliseconds since 1970.
    *
    * @generated from field: optional uint64 since_ms = 7;
    */
   sinceMs?: bigint;
 
   /**
-   * Matches messages that were dead-lettered, or else published, before this time, in milliseconds since 1970.
+   * Matches messages that were dead-lettered (or published, if they are not dead letters) before this time, in
+   * milliseconds since 1970.
    *
    * @generated from field: optional uint64 until_ms = 8;
    */
   untilMs?: bigint;
 
   /**
-   * If true, `where` and `text` ignore case, and `where` matches substrings. A value in `where` with an empty name is
-   * then searched for in the whole message.
+   * If true, the conditions `where` and `text` ignore case, and a value in `where` may match only a part of a header. A
+   * value in `where` with an empty name is then searched for in the whole message.
    *
    * @generated from field: bool match_part = 9;
    */
   matchPart: boolean;
 
   /**
-   * Matches dead letters whose last attempt failed with this reason, as the consumer reported it. `#` stands for any
-   * number or id. Reasons that differ only in numbers or ids match too, except in a deletion.
+   * Matches dead letters for whose last failure the consumer gave this text as the reason. In the text, `#` is a
+   * wildcard for any number or id. Except in StartDeletion, numbers and ids in the text are ignored too: `order 17
+   * failed` also matches `order 42 failed`.
    *
    * @generated from field: optional string failure = 10;
    */
@@ -4057,8 +4087,8 @@ export type QueuedMessage = Message<"warren.v1.QueuedMessage"> & {
   restsUntilMs?: bigint;
 
   /**
-   * When the message arrived, in milliseconds since 1970. It is exact in stream queues and histories; in other queues
-   * it is an estimate, or absent.
+   * When the message arrived in its queue, in milliseconds since 1970. It is exact in stream queues and in a queue's
+   * history of past messages; otherwise it is an estimate, or absent.
    *
    * @generated from field: optional uint64 came_at_ms = 8;
    */
@@ -4073,7 +4103,7 @@ export const QueuedMessageSchema: GenMessage<QueuedMessage> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 94);
 
 /**
- * The request of MoveMessages.
+ * The request of MoveMessages, which moves messages from the head of one queue to another queue.
  *
  * @generated from message warren.v1.MoveMessagesRequest
  */
@@ -4100,7 +4130,7 @@ export type MoveMessagesRequest = Message<"warren.v1.MoveMessagesRequest"> & {
   to: string;
 
   /**
-   * The maximum number of messages to move. Absent means all that are ready.
+   * The maximum number of messages to move. Absent means all messages that are ready for delivery in the queue `from`.
    *
    * @generated from field: optional uint64 count = 4;
    */
@@ -4115,7 +4145,7 @@ export const MoveMessagesRequestSchema: GenMessage<MoveMessagesRequest> = /*@__P
   messageDesc(file_warren_v1_admin, 95);
 
 /**
- * The response of MoveMessages.
+ * The response of MoveMessages: how many messages were moved, and how many are left.
  *
  * @generated from message warren.v1.MoveMessagesResponse
  */
@@ -4151,7 +4181,8 @@ export const MoveMessagesResponseSchema: GenMessage<MoveMessagesResponse> = /*@_
   messageDesc(file_warren_v1_admin, 96);
 
 /**
- * The request of StartRedrive.
+ * The request of StartRedrive, which sends dead letters back to their original queues, or moves messages to another
+ * queue, in the background.
  *
  * @generated from message warren.v1.StartRedriveRequest
  */
@@ -4179,8 +4210,8 @@ export type StartRedriveRequest = Message<"warren.v1.StartRedriveRequest"> & {
   to?: string;
 
   /**
-   * If true, the messages are moved unchanged, and `to` is required. If false, they are restored as they were
-   * published, and their retry count starts again.
+   * If true, the messages are moved unchanged, and `to` is required. If false, they get back the form in which they
+   * were first published, and their retry count starts again.
    *
    * @generated from field: bool as_they_are = 4;
    */
@@ -4231,13 +4262,14 @@ export const StartRedriveRequestSchema: GenMessage<StartRedriveRequest> = /*@__P
   messageDesc(file_warren_v1_admin, 97);
 
 /**
- * The response of StartRedrive.
+ * The response of StartRedrive: the id of the background operation that moves the messages.
  *
  * @generated from message warren.v1.StartRedriveResponse
  */
 export type StartRedriveResponse = Message<"warren.v1.StartRedriveResponse"> & {
   /**
-   * The id of the bulk operation, for ListJobs and StopJob.
+   * The id of the background operation that was started. ListJobs shows its progress under this id, and StopJob stops
+   * it.
    *
    * @generated from field: string id = 1;
    */
@@ -4272,7 +4304,8 @@ export type StartDeletionRequest = Message<"warren.v1.StartDeletionRequest"> & {
   queue: string;
 
   /**
-   * The conditions that the messages must meet. At least one is required, unless `positions` is set.
+   * The conditions that a message must meet to be deleted. At least one condition is required, unless `positions` is
+   * set.
    *
    * @generated from field: warren.v1.Search search = 3;
    */
@@ -4301,13 +4334,14 @@ export const StartDeletionRequestSchema: GenMessage<StartDeletionRequest> = /*@_
   messageDesc(file_warren_v1_admin, 99);
 
 /**
- * The response of StartDeletion.
+ * The response of StartDeletion: the id of the background operation that deletes the messages.
  *
  * @generated from message warren.v1.StartDeletionResponse
  */
 export type StartDeletionResponse = Message<"warren.v1.StartDeletionResponse"> & {
   /**
-   * The id of the bulk operation, for ListJobs and StopJob.
+   * The id of the background operation that was started. ListJobs shows its progress under this id, and StopJob stops
+   * it.
    *
    * @generated from field: string id = 1;
    */
@@ -4322,7 +4356,7 @@ export const StartDeletionResponseSchema: GenMessage<StartDeletionResponse> = /*
   messageDesc(file_warren_v1_admin, 100);
 
 /**
- * The request of StartClearing.
+ * The request of StartClearing, which deletes or purges many queues in the background.
  *
  * @generated from message warren.v1.StartClearingRequest
  */
@@ -4358,13 +4392,14 @@ export const StartClearingRequestSchema: GenMessage<StartClearingRequest> = /*@_
   messageDesc(file_warren_v1_admin, 101);
 
 /**
- * The response of StartClearing.
+ * The response of StartClearing: the id of the background operation that deletes or purges the queues.
  *
  * @generated from message warren.v1.StartClearingResponse
  */
 export type StartClearingResponse = Message<"warren.v1.StartClearingResponse"> & {
   /**
-   * The id of the bulk operation, for ListJobs and StopJob.
+   * The id of the background operation that was started. ListJobs shows its progress under this id, and StopJob stops
+   * it.
    *
    * @generated from field: string id = 1;
    */
@@ -4386,8 +4421,8 @@ export const StartClearingResponseSchema: GenMessage<StartClearingResponse> = /*
   messageDesc(file_warren_v1_admin, 102);
 
 /**
- * A filter for the messages of a stream queue, or of a queue's history. A message must meet all conditions that are
- * set.
+ * A filter for the messages of a stream queue, or of the copies that a queue keeps of its past messages (its history).
+ * A message must meet all conditions that are set.
  *
  * @generated from message warren.v1.HistoryChoice
  */
@@ -4407,8 +4442,8 @@ export type HistoryChoice = Message<"warren.v1.HistoryChoice"> & {
   untilMs?: bigint;
 
   /**
-   * Matches messages whose offset is in one of these ranges, of which there can be 1,000. An empty list matches all
-   * offsets.
+   * Matches messages whose offset is in one of these ranges. At most 1,000 ranges are allowed. An empty list matches
+   * all offsets.
    *
    * @generated from field: repeated warren.v1.OffsetRange offsets = 3;
    */
@@ -4445,7 +4480,7 @@ export const HistoryChoiceSchema: GenMessage<HistoryChoice> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 103);
 
 /**
- * A range of offsets in a stream queue, or in the history of a queue.
+ * A range of offsets in a stream queue, or among the copies that a queue keeps of its past messages (its history).
  *
  * @generated from message warren.v1.OffsetRange
  */
@@ -4473,7 +4508,8 @@ export const OffsetRangeSchema: GenMessage<OffsetRange> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 104);
 
 /**
- * The request of ListHistory.
+ * The request of ListHistory, which searches a stream queue, or the copies that a queue keeps of its past messages (its
+ * history).
  *
  * @generated from message warren.v1.ListHistoryRequest
  */
@@ -4486,7 +4522,7 @@ export type ListHistoryRequest = Message<"warren.v1.ListHistoryRequest"> & {
   vhost: string;
 
   /**
-   * The name of a stream queue, or of a queue that keeps a history.
+   * The name of the queue to search: a stream queue, or a queue that keeps copies of its past messages (a history).
    *
    * @generated from field: string queue = 2;
    */
@@ -4515,7 +4551,7 @@ export type ListHistoryRequest = Message<"warren.v1.ListHistoryRequest"> & {
   bodyBytesMax: number;
 
   /**
-   * The `next_page` of the previous response. Leave it empty for the first page.
+   * The token for the page to return: the `next_page` of the previous response. Leave it empty for the first page.
    *
    * @generated from field: string page = 6;
    */
@@ -4530,7 +4566,7 @@ export const ListHistoryRequestSchema: GenMessage<ListHistoryRequest> = /*@__PUR
   messageDesc(file_warren_v1_admin, 105);
 
 /**
- * The response of ListHistory.
+ * The response of ListHistory: one page of the matching messages of the stream queue or the queue's history.
  *
  * @generated from message warren.v1.ListHistoryResponse
  */
@@ -4565,7 +4601,8 @@ export const ListHistoryResponseSchema: GenMessage<ListHistoryResponse> = /*@__P
   messageDesc(file_warren_v1_admin, 106);
 
 /**
- * The request of CountHistory.
+ * The request of CountHistory, which counts the matching messages in a stream queue, or among the copies that a queue
+ * keeps of its past messages (its history).
  *
  * @generated from message warren.v1.CountHistoryRequest
  */
@@ -4578,7 +4615,7 @@ export type CountHistoryRequest = Message<"warren.v1.CountHistoryRequest"> & {
   vhost: string;
 
   /**
-   * The name of a stream queue, or of a queue that keeps a history.
+   * The name of the queue to search: a stream queue, or a queue that keeps copies of its past messages (a history).
    *
    * @generated from field: string queue = 2;
    */
@@ -4592,7 +4629,7 @@ export type CountHistoryRequest = Message<"warren.v1.CountHistoryRequest"> & {
   choice?: HistoryChoice;
 
   /**
-   * The `next_page` of the previous response. Leave it empty for the first page.
+   * The token for the page to return: the `next_page` of the previous response. Leave it empty for the first page.
    *
    * @generated from field: string page = 4;
    */
@@ -4607,7 +4644,7 @@ export const CountHistoryRequestSchema: GenMessage<CountHistoryRequest> = /*@__P
   messageDesc(file_warren_v1_admin, 107);
 
 /**
- * The response of CountHistory.
+ * The response of CountHistory: the number of matches in one page of the stream queue or the queue's history.
  *
  * @generated from message warren.v1.CountHistoryResponse
  */
@@ -4635,7 +4672,8 @@ export const CountHistoryResponseSchema: GenMessage<CountHistoryResponse> = /*@_
   messageDesc(file_warren_v1_admin, 108);
 
 /**
- * The request of StartReplay.
+ * The request of StartReplay, which copies messages from a stream queue, or from the past messages that a queue keeps
+ * (its history), into a queue.
  *
  * @generated from message warren.v1.StartReplayRequest
  */
@@ -4648,7 +4686,8 @@ export type StartReplayRequest = Message<"warren.v1.StartReplayRequest"> & {
   vhost: string;
 
   /**
-   * The name of the stream queue, or of the queue with a history, to copy the messages from.
+   * The name of the stream queue, or of the queue that keeps copies of its past messages (a history), to copy the
+   * messages from.
    *
    * @generated from field: string queue = 2;
    */
@@ -4662,7 +4701,8 @@ export type StartReplayRequest = Message<"warren.v1.StartReplayRequest"> & {
   to?: string;
 
   /**
-   * Selects the messages to copy. Absent means all that the stream queue, or the history of the queue, holds now.
+   * The conditions that a message must meet to be copied. If it is absent, all messages are copied that the stream
+   * queue `queue`, or the history of `queue`, holds when the replay starts.
    *
    * @generated from field: warren.v1.HistoryChoice choice = 4;
    */
@@ -4684,13 +4724,14 @@ export const StartReplayRequestSchema: GenMessage<StartReplayRequest> = /*@__PUR
   messageDesc(file_warren_v1_admin, 109);
 
 /**
- * The response of StartReplay.
+ * The response of StartReplay: the id of the background operation that copies the messages.
  *
  * @generated from message warren.v1.StartReplayResponse
  */
 export type StartReplayResponse = Message<"warren.v1.StartReplayResponse"> & {
   /**
-   * The id of the bulk operation, for ListJobs and StopJob.
+   * The id of the background operation that was started. ListJobs shows its progress under this id, and StopJob stops
+   * it.
    *
    * @generated from field: string id = 1;
    */
@@ -4705,7 +4746,7 @@ export const StartReplayResponseSchema: GenMessage<StartReplayResponse> = /*@__P
   messageDesc(file_warren_v1_admin, 110);
 
 /**
- * The request of ListJobs.
+ * The request of ListJobs, which lists the bulk operations, such as redrives, that the cluster runs in the background.
  *
  * @generated from message warren.v1.ListJobsRequest
  */
@@ -4726,7 +4767,7 @@ export const ListJobsRequestSchema: GenMessage<ListJobsRequest> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 111);
 
 /**
- * The list of bulk operations.
+ * The list of bulk operations: redrives, moves, deletions and replays that the cluster runs in the background.
  *
  * @generated from message warren.v1.ListJobsResponse
  */
@@ -4776,7 +4817,7 @@ export type Job = Message<"warren.v1.Job"> & {
   vhost: string;
 
   /**
-   * The name of the queue that the operation works on. If there are several, it is the first.
+   * The name of the queue that the operation works on. If it works on several queues, this is the first of them.
    *
    * @generated from field: string queue = 4;
    */
@@ -4863,7 +4904,7 @@ export const JobSchema: GenMessage<Job> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 113);
 
 /**
- * The request of StopJob.
+ * The request of StopJob, which stops a bulk operation, such as a redrive, without undoing its work.
  *
  * @generated from message warren.v1.StopJobRequest
  */
@@ -4884,7 +4925,7 @@ export const StopJobRequestSchema: GenMessage<StopJobRequest> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 114);
 
 /**
- * The response of StopJob.
+ * The empty response of StopJob, which confirms that the cluster has accepted the request to stop the bulk operation.
  *
  * @generated from message warren.v1.StopJobResponse
  */
@@ -4899,7 +4940,7 @@ export const StopJobResponseSchema: GenMessage<StopJobResponse> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 115);
 
 /**
- * Describes a message whose route is traced.
+ * The request of TraceRoute: the exchange, routing key and headers of an imagined message whose route is to be shown.
  *
  * @generated from message warren.v1.TraceRouteRequest
  */
@@ -4941,7 +4982,7 @@ export const TraceRouteRequestSchema: GenMessage<TraceRouteRequest> = /*@__PURE_
   messageDesc(file_warren_v1_admin, 116);
 
 /**
- * The response of TraceRoute.
+ * The response of TraceRoute: the queues that the message would reach, and the routing steps that lead there.
  *
  * @generated from message warren.v1.TraceRouteResponse
  */
@@ -4961,7 +5002,7 @@ export type TraceRouteResponse = Message<"warren.v1.TraceRouteResponse"> & {
   queues: string[];
 
   /**
-   * A summary of the result, for people.
+   * A summary for people of where the message would go.
    *
    * @generated from field: string outcome = 3;
    */
@@ -4976,7 +5017,7 @@ export const TraceRouteResponseSchema: GenMessage<TraceRouteResponse> = /*@__PUR
   messageDesc(file_warren_v1_admin, 117);
 
 /**
- * One possible step of a message, from an exchange or queue to the next.
+ * One routing step that a message could take, such as from an exchange through a binding to a queue.
  *
  * @generated from message warren.v1.RouteStep
  */
@@ -5046,7 +5087,7 @@ export const TopologyPlaceSchema: GenMessage<TopologyPlace> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 119);
 
 /**
- * The request of GetTopology.
+ * The request of GetTopology, which returns the exchanges and queues of a virtual host as a graph.
  *
  * @generated from message warren.v1.GetTopologyRequest
  */
@@ -5083,7 +5124,7 @@ export const GetTopologyRequestSchema: GenMessage<GetTopologyRequest> = /*@__PUR
   messageDesc(file_warren_v1_admin, 120);
 
 /**
- * A graph of exchanges and queues.
+ * The routing graph of a virtual host: its exchanges and queues as vertices, and the routes between them as edges.
  *
  * @generated from message warren.v1.GetTopologyResponse
  */
@@ -5124,8 +5165,8 @@ export const GetTopologyResponseSchema: GenMessage<GetTopologyResponse> = /*@__P
  */
 export type TopologyNode = Message<"warren.v1.TopologyNode"> & {
   /**
-   * The id by which edges refer to this vertex: `queue:NAME` or `exchange:NAME`. A merged vertex has the id of its
-   * first member.
+   * The id by which edges refer to this vertex: `queue:NAME` or `exchange:NAME`. A vertex that stands for several
+   * similar objects has the id of the first one.
    *
    * @generated from field: string id = 1;
    */
@@ -5139,7 +5180,8 @@ export type TopologyNode = Message<"warren.v1.TopologyNode"> & {
   kind: string;
 
   /**
-   * The name of the exchange or queue. For a merged vertex, it is a pattern of the names, such as `payments.*.*`.
+   * The name of the exchange or queue. For a vertex that stands for several similar objects, it is a pattern of their
+   * names, such as `payments.*.*`.
    *
    * @generated from field: string name = 3;
    */
@@ -5249,13 +5291,13 @@ export const TopologyEdgeSchema: GenMessage<TopologyEdge> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 123);
 
 /**
- * The request of ListFindings.
+ * The request of ListFindings, which checks the routing of a virtual host for probable mistakes.
  *
  * @generated from message warren.v1.ListFindingsRequest
  */
 export type ListFindingsRequest = Message<"warren.v1.ListFindingsRequest"> & {
   /**
-   * The virtual host to check.
+   * The virtual host whose routing is checked for mistakes.
    *
    * @generated from field: string vhost = 1;
    */
@@ -5277,7 +5319,7 @@ export const ListFindingsRequestSchema: GenMessage<ListFindingsRequest> = /*@__P
   messageDesc(file_warren_v1_admin, 124);
 
 /**
- * The response of ListFindings.
+ * The response of ListFindings: the probable mistakes in the routing of the virtual host.
  *
  * @generated from message warren.v1.ListFindingsResponse
  */
@@ -5335,7 +5377,8 @@ export const FindingSchema: GenMessage<Finding> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 126);
 
 /**
- * The request of ExportDefinitions.
+ * The request of ExportDefinitions, which exports users, virtual hosts, queues, exchanges, bindings and policies as
+ * JSON.
  *
  * @generated from message warren.v1.ExportDefinitionsRequest
  */
@@ -5357,7 +5400,7 @@ export const ExportDefinitionsRequestSchema: GenMessage<ExportDefinitionsRequest
   messageDesc(file_warren_v1_admin, 127);
 
 /**
- * One part of the exported definitions.
+ * One part of the JSON document with the exported users, virtual hosts, queues, exchanges, bindings and policies.
  *
  * @generated from message warren.v1.ExportDefinitionsResponse
  */
@@ -5378,7 +5421,7 @@ export const ExportDefinitionsResponseSchema: GenMessage<ExportDefinitionsRespon
   messageDesc(file_warren_v1_admin, 128);
 
 /**
- * One part of the definitions to import.
+ * One part of the definitions (users, virtual hosts, queues, exchanges, bindings and policies) to import.
  *
  * @generated from message warren.v1.ImportDefinitionsRequest
  */
@@ -5407,7 +5450,7 @@ export const ImportDefinitionsRequestSchema: GenMessage<ImportDefinitionsRequest
   messageDesc(file_warren_v1_admin, 129);
 
 /**
- * The answer to one ImportDefinitionsRequest.
+ * The answer to one ImportDefinitionsRequest: the result of the import for each of its objects.
  *
  * @generated from message warren.v1.ImportDefinitionsResponse
  */
@@ -5428,7 +5471,8 @@ export const ImportDefinitionsResponseSchema: GenMessage<ImportDefinitionsRespon
   messageDesc(file_warren_v1_admin, 130);
 
 /**
- * One part of the definitions to check.
+ * One part of the definitions (users, virtual hosts, queues, exchanges, bindings and policies) for the dry run of an
+ * import.
  *
  * @generated from message warren.v1.CheckDefinitionsRequest
  */
@@ -5457,7 +5501,7 @@ export const CheckDefinitionsRequestSchema: GenMessage<CheckDefinitionsRequest> 
   messageDesc(file_warren_v1_admin, 131);
 
 /**
- * The answer to one CheckDefinitionsRequest.
+ * The answer to one CheckDefinitionsRequest: the result that an import would have for each of its objects.
  *
  * @generated from message warren.v1.CheckDefinitionsResponse
  */
@@ -5491,7 +5535,7 @@ export type ImportResult = Message<"warren.v1.ImportResult"> & {
   item: string;
 
   /**
-   * The effect of the import on the object.
+   * Whether the import has created, updated or skipped the object, or has failed.
    *
    * @generated from field: warren.v1.ImportResult.Outcome outcome = 2;
    */
@@ -5513,13 +5557,13 @@ export const ImportResultSchema: GenMessage<ImportResult> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 133);
 
 /**
- * The effect of an import on an object.
+ * The result of an import for one object, such as a queue: created, updated, unchanged, skipped or failed.
  *
  * @generated from enum warren.v1.ImportResult.Outcome
  */
 export const ImportResult_Outcome = {
   /**
-   * Never sent by a node.
+   * The unused default value. The broker never sends it.
    *
    * @generated from enum value: OUTCOME_UNSPECIFIED = 0;
    */
@@ -5591,7 +5635,7 @@ export const ImportResult_OutcomeSchema: GenEnum<ImportResult_Outcome> = /*@__PU
   enumDesc(file_warren_v1_admin, 133, 0);
 
 /**
- * The request of ReadMessages.
+ * The request of ReadMessages, which reads the messages of one queue or delayed exchange for a backup.
  *
  * @generated from message warren.v1.ReadMessagesRequest
  */
@@ -5618,15 +5662,16 @@ export type ReadMessagesRequest = Message<"warren.v1.ReadMessagesRequest"> & {
   exchange?: string;
 
   /**
-   * If true, only the queue's `set_by_operator` and `known_ids` are returned, and no messages. Nodes of 0.5.0 ignore
-   * it.
+   * If true, no messages are returned, but only the settings that operators have given the queue (`set_by_operator`)
+   * and its deduplication ids (`known_ids`). Nodes of Warren 0.5.0 ignore this field.
    *
    * @generated from field: bool without_messages = 4;
    */
   withoutMessages: boolean;
 
   /**
-   * If true, only the messages are returned, without `set_by_operator` and `known_ids`. Nodes of 0.5.0 ignore it.
+   * If true, only the messages are returned, without the settings that operators have given the queue
+   * (`set_by_operator`) and its deduplication ids (`known_ids`). Nodes of Warren 0.5.0 ignore this field.
    *
    * @generated from field: bool only_messages = 5;
    */
@@ -5662,8 +5707,8 @@ export type ReadMessagesResponse = Message<"warren.v1.ReadMessagesResponse"> & {
   knownIds: Uint8Array;
 
   /**
-   * The settings that operators have given the queue by command. It is present only in the first response, and only if
-   * there are any.
+   * The settings that operators have made directly on the queue, such as a pause or a rate limit. It is present only in
+   * the first response, and only if there are any.
    *
    * @generated from field: optional warren.v1.SetByOperator set_by_operator = 3;
    */
@@ -5678,7 +5723,8 @@ export const ReadMessagesResponseSchema: GenMessage<ReadMessagesResponse> = /*@_
   messageDesc(file_warren_v1_admin, 135);
 
 /**
- * The settings that operators have given a queue by command, rather than by arguments or policies.
+ * The settings that operators have made directly on a queue, such as a pause or a rate limit, rather than by arguments
+ * or policies.
  *
  * @generated from message warren.v1.SetByOperator
  */
@@ -5740,32 +5786,33 @@ export type StoredMessage = Message<"warren.v1.StoredMessage"> & {
   continues: boolean;
 
   /**
-   * When the message expires in its queue, in milliseconds since 1970. It is set only in the first piece, and only if
-   * the message has a TTL.
+   * When the message expires in its queue, in milliseconds since 1970. It is set only in the first piece of a message,
+   * and only if the message has a TTL.
    *
    * @generated from field: optional uint64 expires_at_ms = 3;
    */
   expiresAtMs?: bigint;
 
   /**
-   * True if this entry is no message. The pieces that it continues, if any, must be discarded, because their message
-   * left the queue while it was being read.
+   * True if this entry is only a marker, and contains no message. If the previous entry has `continues`, discard the
+   * pieces of that unfinished message: it left the queue while it was being read.
    *
    * @generated from field: bool gone = 4;
    */
   gone: boolean;
 
   /**
-   * When the message's delay ends, in milliseconds since 1970. It is set only in the first piece, and only if the
-   * message is delayed.
+   * When the message's delay ends, in milliseconds since 1970. It is set only in the first piece of a message, and only
+   * if the message is delayed.
    *
    * @generated from field: optional uint64 not_before_ms = 5;
    */
   notBeforeMs?: bigint;
 
   /**
-   * Whether the queue delivers the message only to workers with the version in its header `x-needs-release`. It is set
-   * only in the first piece of a message with that header.
+   * True if the queue delivers the message only to consumers whose application has at least the version in the
+   * message's header `x-needs-release`. False if the queue ignores that header. It is absent without that header, and
+   * in all but the first piece of a message.
    *
    * @generated from field: optional bool needs_release = 6;
    */
@@ -5773,23 +5820,23 @@ export type StoredMessage = Message<"warren.v1.StoredMessage"> & {
 
   /**
    * The position of the message in its queue, which distinguishes messages with the same content. It is set only in the
-   * first piece.
+   * first piece of a message.
    *
    * @generated from field: optional uint64 position = 7;
    */
   position?: bigint;
 
   /**
-   * The offsets that the consumers of a stream queue have stored, in an opaque format. It is set only in entries with
-   * `gone`, before and after the queue's messages.
+   * The offsets that the consumers of a stream queue have stored, in an opaque format. It is set only in marker entries
+   * (`gone` is true), which come before and after the queue's messages.
    *
    * @generated from field: optional bytes stream_offsets = 8;
    */
   streamOffsets?: Uint8Array;
 
   /**
-   * When the message arrived in its stream queue, in milliseconds since 1970. It is set only in the first piece, and is
-   * absent for other queues.
+   * When the message arrived in its stream queue, in milliseconds since 1970. It is set only in the first piece of a
+   * message, and is absent for other queues.
    *
    * @generated from field: optional uint64 arrived_at_ms = 9;
    */
@@ -5804,7 +5851,8 @@ export const StoredMessageSchema: GenMessage<StoredMessage> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 137);
 
 /**
- * One part of a backup to restore. Backup files consist of these records, too.
+ * One part of a backup to restore: a batch of messages, and the queue or exchange that gets them. A backup file is a
+ * sequence of these records.
  *
  * @generated from message warren.v1.StoreMessagesRequest
  */
@@ -5839,8 +5887,8 @@ export type StoreMessagesRequest = Message<"warren.v1.StoreMessagesRequest"> & {
   exchange?: string;
 
   /**
-   * Set if the messages are dead letters that had not reached their target queue. They are then sent on through their
-   * dead-letter exchange.
+   * The source queue and the dead-letter exchange, if the messages are dead letters that had not reached their target
+   * queue at the time of the backup. They are then sent on through that exchange. It is absent for other messages.
    *
    * @generated from field: optional warren.v1.DeadLetterSource dead_letters = 5;
    */
@@ -5870,16 +5918,16 @@ export type StoreMessagesRequest = Message<"warren.v1.StoreMessagesRequest"> & {
   jobStates?: Uint8Array;
 
   /**
-   * Set it to add the messages to one queue that is in use, instead of restoring a whole cluster. All requests of the
-   * call must then have it, and must name the same queue.
+   * The options for adding the messages to one queue that is in use. If one request of a call has it, all must have it,
+   * and must name the same queue. It is absent in the restore of a whole cluster.
    *
    * @generated from field: optional warren.v1.SingleQueue single_queue = 9;
    */
   singleQueue?: SingleQueue;
 
   /**
-   * In a backup file, a note that the backup lacks messages of this queue or exchange, or of any queue if none is
-   * named. Nodes ignore it.
+   * A note that the backup is incomplete: it lacks messages of the queue or exchange that this record names, or of
+   * unspecified queues if it names none. It is used only in backup files, and nodes ignore it.
    *
    * @generated from field: optional warren.v1.BackupGap gap = 10;
    */
@@ -5928,8 +5976,8 @@ export type BackupOrigin = Message<"warren.v1.BackupOrigin"> & {
   isOfDirectory: boolean;
 
   /**
-   * For a backup from the directory of a standby (a disaster-recovery copy), the time whose state it holds, in
-   * milliseconds since 1970. It is absent for other backups.
+   * The point in time whose state the backup holds, in milliseconds since 1970. It is present only if the backup was
+   * made from the data directory of a standby (a copy of the cluster for disaster recovery).
    *
    * @generated from field: optional uint64 state_at_ms = 4;
    */
@@ -5978,8 +6026,8 @@ export const BackupGapSchema: GenMessage<BackupGap> = /*@__PURE__*/
  */
 export type SingleQueue = Message<"warren.v1.SingleQueue"> & {
   /**
-   * A hash that the client computes over all messages of the call. Messages that an earlier call with the same digest
-   * has stored in this queue are skipped.
+   * A hash that identifies this restore, which the client computes over all messages of the StoreMessages call.
+   * Messages that an earlier call with the same digest has stored in this queue are skipped.
    *
    * @generated from field: bytes digest = 1;
    */
@@ -6001,14 +6049,15 @@ export const SingleQueueSchema: GenMessage<SingleQueue> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 141);
 
 /**
- * The request of ReadDeadLetters.
+ * The request of ReadDeadLetters, which reads, for a backup, the dead letters that have not reached their target queue
+ * yet.
  *
  * @generated from message warren.v1.ReadDeadLettersRequest
  */
 export type ReadDeadLettersRequest = Message<"warren.v1.ReadDeadLettersRequest"> & {
   /**
-   * If true, the dead letters are followed by the job states and results of all queues with `x-track`. A response with
-   * empty `job_states` and no queue marks where they begin.
+   * If true, the dead letters are followed by the job states and results of all queues that record them (`x-track`). A
+   * response with empty `job_states` and no queue name separates the dead letters from the job states.
    *
    * @generated from field: bool with_job_states = 1;
    */
@@ -6059,13 +6108,13 @@ export const DeadLetterSourceSchema: GenMessage<DeadLetterSource> = /*@__PURE__*
   messageDesc(file_warren_v1_admin, 143);
 
 /**
- * The answer to one StoreMessagesRequest.
+ * The answer to one StoreMessagesRequest: how many of its messages were restored.
  *
  * @generated from message warren.v1.StoreMessagesResponse
  */
 export type StoreMessagesResponse = Message<"warren.v1.StoreMessagesResponse"> & {
   /**
-   * The number of messages that were stored.
+   * The number of the request's messages that were stored in their queue or exchange.
    *
    * @generated from field: uint64 message_count = 1;
    */
@@ -6086,8 +6135,8 @@ export type StoreMessagesResponse = Message<"warren.v1.StoreMessagesResponse"> &
   hasJobStates: boolean;
 
   /**
-   * The number of messages that were skipped, because an earlier call had stored them. It is present only with
-   * `single_queue`, and never from nodes of 0.5.0.
+   * The number of the request's messages that were skipped, because an earlier call with the same `SingleQueue.digest`
+   * had stored them. It is absent if the request had no `single_queue`, and from nodes of Warren 0.5.0.
    *
    * @generated from field: optional uint64 skipped = 4;
    */
@@ -6102,7 +6151,7 @@ export const StoreMessagesResponseSchema: GenMessage<StoreMessagesResponse> = /*
   messageDesc(file_warren_v1_admin, 144);
 
 /**
- * The request of ListShovels.
+ * The request of ListShovels, which lists the shovels (continuous transfers of messages) with their states.
  *
  * @generated from message warren.v1.ListShovelsRequest
  */
@@ -6241,7 +6290,7 @@ export const ShovelSchema: GenMessage<Shovel> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 147);
 
 /**
- * The request of CheckBroker.
+ * The request of CheckBroker, which tests whether this node can connect and log in to another AMQP broker.
  *
  * @generated from message warren.v1.CheckBrokerRequest
  */
@@ -6262,7 +6311,7 @@ export const CheckBrokerRequestSchema: GenMessage<CheckBrokerRequest> = /*@__PUR
   messageDesc(file_warren_v1_admin, 148);
 
 /**
- * The response of CheckBroker.
+ * The response of CheckBroker: whether the login to the other broker has succeeded.
  *
  * @generated from message warren.v1.CheckBrokerResponse
  */
@@ -6283,7 +6332,7 @@ export const CheckBrokerResponseSchema: GenMessage<CheckBrokerResponse> = /*@__P
   messageDesc(file_warren_v1_admin, 149);
 
 /**
- * The request of ChangeShovel.
+ * The request of ChangeShovel, which pauses, resumes or deletes a shovel (a continuous transfer of messages).
  *
  * @generated from message warren.v1.ChangeShovelRequest
  */
@@ -6303,7 +6352,7 @@ export type ChangeShovelRequest = Message<"warren.v1.ChangeShovelRequest"> & {
   name: string;
 
   /**
-   * The action to take on the shovel. It is required.
+   * Whether to pause, resume or delete the shovel. It is required.
    *
    * @generated from field: warren.v1.ChangeShovelRequest.Change change = 3;
    */
@@ -6318,13 +6367,13 @@ export const ChangeShovelRequestSchema: GenMessage<ChangeShovelRequest> = /*@__P
   messageDesc(file_warren_v1_admin, 150);
 
 /**
- * The action that ChangeShovel takes on a shovel.
+ * The action to take on a shovel: pause, resume or delete it.
  *
  * @generated from enum warren.v1.ChangeShovelRequest.Change
  */
 export const ChangeShovelRequest_Change = {
   /**
-   * Not allowed: the call fails with INVALID_ARGUMENT.
+   * The default value, which is not allowed: the call fails with INVALID_ARGUMENT.
    *
    * @generated from enum value: CHANGE_UNSPECIFIED = 0;
    */
@@ -6361,7 +6410,7 @@ export const ChangeShovelRequest_ChangeSchema: GenEnum<ChangeShovelRequest_Chang
   enumDesc(file_warren_v1_admin, 150, 0);
 
 /**
- * The response of ChangeShovel.
+ * The empty response of ChangeShovel, which confirms that the cluster has accepted the change of the shovel.
  *
  * @generated from message warren.v1.ChangeShovelResponse
  */
@@ -6376,7 +6425,7 @@ export const ChangeShovelResponseSchema: GenMessage<ChangeShovelResponse> = /*@_
   messageDesc(file_warren_v1_admin, 151);
 
 /**
- * The request of ExplainToken.
+ * The request of ExplainToken, which checks an OAuth 2.0 access token and returns the rights that it grants.
  *
  * @generated from message warren.v1.ExplainTokenRequest
  */
@@ -6518,8 +6567,8 @@ export const AdminService: GenService<{
     output: typeof CallApiResponseSchema;
   },
   /**
-   * Returns the state of the cluster: its nodes, shards, message totals and problems. A node that does not answer in
-   * time is shown as down. Use ListQueues for the numbers of each queue.
+   * Returns the state of the cluster: its nodes, shards (replication groups of queues), message totals and problems. A
+   * node that does not answer in time is shown as down. Use ListQueues for the numbers of each queue.
    *
    * @generated from rpc warren.v1.AdminService.GetStatus
    */
@@ -6732,7 +6781,7 @@ export const AdminService: GenService<{
     output: typeof CloseConnectionResponseSchema;
   },
   /**
-   * Deletes the waiting messages of a queue in any virtual host. Unacknowledged messages are not affected.
+   * Deletes the ready and delayed messages of a queue in any virtual host. Unacknowledged messages are not affected.
    *
    * @generated from rpc warren.v1.AdminService.PurgeQueue
    */
@@ -6804,8 +6853,9 @@ export const AdminService: GenService<{
     output: typeof FindMessagesResponseSchema;
   },
   /**
-   * Lists the message groups with the most messages in a queue, and what each group waits for. The queue must have the
-   * argument `x-group-header`.
+   * Lists the largest message groups of a queue, and the state of each group's first message. A group is the messages
+   * with the same value in the queue's group header, which are delivered in order. The queue must have the argument
+   * `x-group-header`.
    *
    * @generated from rpc warren.v1.AdminService.ListGroups
    */
@@ -6857,8 +6907,8 @@ export const AdminService: GenService<{
     output: typeof StartClearingResponseSchema;
   },
   /**
-   * Searches a stream queue, or the history of a queue, without affecting its consumers. One call searches a few
-   * thousand messages; repeat it with `next_page` for the rest.
+   * Searches a stream queue, or the copies that a queue keeps of its past messages (its history), without affecting its
+   * consumers. One call searches a few thousand messages; repeat it with `next_page` for the rest.
    *
    * @generated from rpc warren.v1.AdminService.ListHistory
    */
@@ -6868,8 +6918,8 @@ export const AdminService: GenService<{
     output: typeof ListHistoryResponseSchema;
   },
   /**
-   * Counts the matching messages in a stream queue, or in the history of a queue. Repeat the call with `next_page`, and
-   * add up the counts.
+   * Counts the matching messages in a stream queue, or among the copies that a queue keeps of its past messages (its
+   * history). Repeat the call with `next_page`, and add up the counts.
    *
    * @generated from rpc warren.v1.AdminService.CountHistory
    */
@@ -6879,8 +6929,8 @@ export const AdminService: GenService<{
     output: typeof CountHistoryResponseSchema;
   },
   /**
-   * Starts a bulk operation that copies messages from a stream queue, or from the history of a queue, into a queue.
-   * Each message is copied once, in the original order. ListJobs shows its progress.
+   * Starts a bulk operation that copies messages from a stream queue, or from the past messages that a queue keeps (its
+   * history), into a queue. Each message is copied once, in the original order. ListJobs shows its progress.
    *
    * @generated from rpc warren.v1.AdminService.StartReplay
    */
@@ -6890,7 +6940,8 @@ export const AdminService: GenService<{
     output: typeof StartReplayResponseSchema;
   },
   /**
-   * Lists the bulk operations that are in progress or have ended within the last day, the newest first.
+   * Lists the bulk operations (redrives, moves, deletions and replays) that are in progress or have ended within the
+   * last 24 hours, the newest first.
    *
    * @generated from rpc warren.v1.AdminService.ListJobs
    */
@@ -6952,7 +7003,8 @@ export const AdminService: GenService<{
     output: typeof FinishUpgradeResponseSchema;
   },
   /**
-   * Lists the nodes of the cluster, with their shards, and whether each can be stopped without losing a majority.
+   * Lists the nodes of the cluster, with their numbers of shards (replication groups of queues), and whether each node
+   * can be stopped without leaving a shard without a majority of its replicas.
    *
    * @generated from rpc warren.v1.AdminService.ListMembers
    */
@@ -6962,8 +7014,8 @@ export const AdminService: GenService<{
     output: typeof ListMembersResponseSchema;
   },
   /**
-   * Starts or stops moving the shards off a node, or removes a node without shards from the cluster. Fails with
-   * INVALID_ARGUMENT if the change would leave a shard without a majority.
+   * Starts or stops moving the shards (replication groups of queues) off a node, or removes a node without shards from
+   * the cluster. Fails with INVALID_ARGUMENT if the change would leave a shard without a majority of its replicas.
    *
    * @generated from rpc warren.v1.AdminService.ChangeMember
    */
