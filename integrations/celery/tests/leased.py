@@ -310,5 +310,5 @@ class Fallbacks(LeaseScene):
         self.hold("one")
         self.assertEqual(self.proxy.receipts(), [])
         self.proxy.cut()
-        until("second run", lambda: len(self.runs("one")) == 2)
+        until("second delivery", lambda: len(self.logged("received")) == 2)
         self.assertEqual(self.logged("lease"), [])

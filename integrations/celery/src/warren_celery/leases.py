@@ -54,7 +54,7 @@ class KeepingTasks(bootsteps.StartStopStep):
         super().__init__(consumer, **options)
         self._renewals: Renewals | None = None
         self._link: Link | None = None
-        self._warnings: set[str | None] = set()
+        self._has_warned = self._has_had_lease = False
         self._untested = internals.untested_for_leases(consumer)
         if self._untested:
             return
@@ -70,7 +70,7 @@ class KeepingTasks(bootsteps.StartStopStep):
         try:
             renewals = None if obstacle else self._reach_renewals(consumer)
         except (WarrenError, ImproperlyConfigured, OSError, ValueError) as error:
-            self._warn("renewals fail", f": {error}")
+            self._warn(str(error))
             return
         if renewals is None:
             self._warn(obstacle)
@@ -92,10 +92,10 @@ class KeepingTasks(bootsteps.StartStopStep):
             internals.after_shutdown(consumer, renewals.end)
         return renewals
 
-    def _warn(self, why: str | None, detail: str = "") -> None:
-        if why not in self._warnings:
-            logger.warning("Tasks have no lease, so they run again if the connection is lost: %s%s.", why, detail)
-        self._warnings.add(why)
+    def _warn(self, why: str | None) -> None:
+        if not self._has_warned:
+            logger.warning("Tasks have no lease, so they run again if the connection is lost: %s.", why)
+        self._has_warned = True
 
     def _is_consuming(self) -> bool:
         if (link := self._link) is None:
@@ -121,9 +121,11 @@ class KeepingTasks(bootsteps.StartStopStep):
         receipt = (message.headers or {}).pop(RECEIPT, None)
         if not receipt:
             key = message.delivery_info.get("routing_key")
-            advice = f", as for the routing key {key!r}. After an upgrade of the cluster, restart the worker"
-            self._warn("a queue gives none", advice)
+            self._warn(f"a queue gives none, as for the routing key {key!r}. After an upgrade, restart the worker")
             return handle(message)
+        # An earlier warning no longer holds.
+        if not self._has_had_lease:
+            self._has_warned, self._has_had_lease = False, True
         tag = message.delivery_info["consumer_tag"]
         lease = link.leases.get(tag) or link.leases.setdefault(tag, Lease(link))
         message.channel = lease.open(receipt, message.channel)
