@@ -107,9 +107,12 @@ def _life_from(*seeds: object) -> int:
 
 
 def _life_of(request: Any) -> int:
-    life, restart = header_of(request, LIFE), header_of(request, RESTARTED) or header_of(request, SENT_BACK)
+    life, restart = header_of(request, LIFE), header_of(request, RESTARTED)
     if restart:
-        return _life_from(life, restart)
+        life = _life_from(life, restart)
+    # Retries inherit the list, so only the first attempt after a redrive begins a life.
+    if request.get("warren_starts_again") and header_of(request, SENT_BACK):
+        life = _life_from(life, header_of(request, SENT_BACK))
     return life if isinstance(life, int) else 0
 
 

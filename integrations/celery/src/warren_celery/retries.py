@@ -50,6 +50,7 @@ def _hide_free_attempts(request: Any) -> None:
     mark = sha256(repr(restarts).encode()).hexdigest()[:16] if any(restarts) else ""
     if (mark and mark != known) or header_of(request, RESTARTED):
         free = retries
+        request.warren_starts_again = True
     if header_of(request, PROBE):
         free += 1
     if free or mark:
