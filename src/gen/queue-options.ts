@@ -42,7 +42,7 @@ export interface QueueArgumentOptions {
   readonly consumerTimeoutMs?: number;
   /** Enables deduplication: a message with an id that the queue already knows is confirmed, but not stored. AMQP argument: `x-message-deduplication`. */
   readonly messageDeduplication?: boolean;
-  /** The header that holds the id for deduplication; `message-id` selects the message id instead. Default: the header named x-deduplication-header. AMQP argument: `x-deduplication-header`. */
+  /** The name of the message header that holds the id for deduplication. Set it to `message-id` to use that property instead. Default: `deduplicationHeader`. AMQP argument: `x-deduplication-header`. */
   readonly deduplicationHeader?: string;
   /** Selects which of two messages with the same deduplication id is kept. With `first` (default), the new one is dropped. With `last`, it replaces the waiting one. AMQP argument: `x-deduplication-keep`. */
   readonly deduplicationKeep?: 'first' | 'last';

@@ -103,7 +103,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-deduplication-header',
     label: 'deduplication header',
     meaning:
-      'The header that holds the id for deduplication; `message-id` selects the message id instead. Default: the header named x-deduplication-header.',
+      'The name of the message header that holds the id for deduplication. Set it to `message-id` to use that property instead. Default: `x-deduplication-header`.',
     more: 'use/deduplication.md',
     value: text(headerFault),
     queues: 'message',

@@ -174,7 +174,7 @@ export class Message {
 
   /**
    * Returns an idempotency key for the step with this name (see `step`): a string that is the same in every attempt at this message. Throws
-   * if the message has no id.
+   * if the message has neither a `messageId` nor a `correlationId`.
    */
   stepKey(name: string): string {
     const id = this.messageId ?? this.correlationId;

@@ -38,8 +38,8 @@ export interface MessageState {
    */
   readonly time: Date | undefined;
   /**
-   * The time in milliseconds from the message's last delivery until it left the queue. It is undefined unless it left at a consumer, for
-   * example by an acknowledgement.
+   * The time in milliseconds from the message's last delivery until it left the queue. It is defined only if a consumer held the message
+   * until then, as with an acknowledgement or a rejection.
    */
   readonly tookMs: number | undefined;
   /** The name of the client that is processing the message, or that made the last attempt. It is undefined if there is none. */

@@ -35,12 +35,12 @@ export class Broker {
     this.#optional = new Publisher(link, false);
   }
 
-  /** Validates the options of a call. An unknown option causes a warning, not an error. */
+  /** Validates `given` against `checks`, and returns the known options. An unknown one causes a warning that names the method `call`. */
   options<Options>(call: string, given: Options | undefined, checks: Checks<NoInfer<Options>>): Options {
     return checked<Options>(call, given, checks, this.link.notices.warn);
   }
 
-  /** Publishes a message. Invalid arguments reject the promise; the method is not `async`, which would cost two more promises. */
+  /** Publishes a message, and resolves when the broker has confirmed it. Invalid arguments reject the promise. It is not `async`, for speed. */
   publish(
     exchange: string,
     routingKey: string,
