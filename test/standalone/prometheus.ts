@@ -48,6 +48,8 @@ const BROKEN: Readonly<Record<string, string>> = {
   rabbitmq_alarms_memory_used_watermark: '1',
   rabbitmq_process_open_tcp_sockets: '9',
   rabbitmq_process_max_tcp_sockets: '9',
+  warren_journal_sync_seconds_sum: '0+60',
+  warren_journal_sync_seconds_count: '0+60',
   warren_event_loop_delay_seconds: '1',
   warren_backlog_messages: '200000+1',
   warren_stalled_work: '1',
