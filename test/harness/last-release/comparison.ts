@@ -68,7 +68,7 @@ export class Comparison {
       // After ten failed logins, a node delays its refusals by up to 30 s. It delays no login that succeeds.
       const isLateRefusal =
         call.isLogin && expected === 'waits' && pauseMs === PAUSES_MS.at(-1) && outcome.includes('UNAUTHENTICATED');
-      // The earlier release may fail to send a refusal, as 0.8.0 does if the text exceeds the trailers. The call then never ends.
+      // The earlier release may fail to send a refusal, as 0.8.0 does if the text exceeds the trailers. The call then times out.
       const isUnsentRefusal = !call.waits && expected === 'waits' && outcome.startsWith('fails: INVALID ');
       const isBroken = outcome !== 'returns' && outcome !== expected && !isLateRefusal && !isUnsentRefusal;
       found.push(...(isBroken ? [outcome] : faults).map(fault => `${call.text}, ${side.name}: ${fault}`));
