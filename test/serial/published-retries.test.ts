@@ -59,7 +59,10 @@ it('retries that release 0.5.0 has stored are found by the ids of their jobs, an
   await warren('cluster', 'finish-upgrade');
   const failed = async (): Promise<unknown> =>
     (await http.ask('POST', '/api/warren/queues/%2F/jobs/replay', { states: ['failed'], dry_run: true })).json;
-  expect([await stateOf('dead'), await failed()]).toEqual(['failed 2', { messages: 1, states: { failed: 1 } }]);
+  expect([await stateOf('dead'), await failed()]).toEqual([
+    'failed 2',
+    { messages: 1, states: { failed: 1 }, states_at: expect.any(Number) },
+  ]);
   expect(await stateOf('cancelled', 'DELETE')).toBe('cancelled 2');
   const waited = stateOf('paid', 'GET', '?wait=30');
   await worker.finish(await worker.take('jobs'));
