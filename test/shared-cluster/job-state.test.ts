@@ -109,7 +109,8 @@ it('follows a dead letter into its new queue', async () => {
 it('calls a message delivered, not done, if its consumer does not acknowledge', async () => {
   await send('jobs', 'order/3');
   await taken('jobs', true);
-  expect(await statesOf('order/3')).toMatchObject([{ state: 'delivered', worker: 'pay-2' }]);
+  // The node acknowledges after it has sent the message, and the question may go to another node.
+  await expect.poll(() => statesOf('order/3')).toMatchObject([{ state: 'delivered', worker: 'pay-2' }]);
 });
 
 it('cancels waiting and running messages, any number at the same time', async () => {
