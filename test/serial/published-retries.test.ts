@@ -73,5 +73,8 @@ it('retries that release 0.5.0 has stored are found by the ids of their jobs, an
   await warren('messages', 'redrive', 'failed');
   await worker.finish(await worker.take('jobs'));
   await expect.poll(() => stateOf('dead')).toMatch(/^done/);
-  expect([await failed(), await worker.channel.get('jobs')]).toEqual([{ messages: 0 }, false]);
+  expect([await failed(), await worker.channel.get('jobs')]).toEqual([
+    { messages: 0, states_at: expect.any(Number) },
+    false,
+  ]);
 }, 120_000);
