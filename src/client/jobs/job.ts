@@ -20,7 +20,7 @@ export interface Job {
   readonly headers: Readonly<Record<string, Value>>;
   /**
    * A signal to stop working on the job. It is aborted when the worker's `timeoutMs` has passed, when the job is cancelled, when `stop`
-   * reaches its timeout, or when the worker has been unable to reach the cluster for so long that the job may be given to another worker.
+   * reaches its timeout, or when the worker has lost contact with the cluster and another worker may get the job.
    */
   readonly signal: AbortSignal;
   /** The value that this or an earlier attempt has last saved with `saveProgress`. It is undefined if there is none. */

@@ -4940,7 +4940,7 @@ export const StopJobResponseSchema: GenMessage<StopJobResponse> = /*@__PURE__*/
   messageDesc(file_warren_v1_admin, 115);
 
 /**
- * The request of TraceRoute: the exchange, routing key and headers of an imagined message whose route is to be shown.
+ * The request of TraceRoute: the exchange, routing key and headers of a hypothetical message to route.
  *
  * @generated from message warren.v1.TraceRouteRequest
  */
