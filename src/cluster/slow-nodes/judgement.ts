@@ -24,8 +24,8 @@ import type { NodeId } from '../../lib/ids.ts';
  *
  * - At most one node is slow or on probation, because the other nodes must lead.
  * - A node is compared with the slowest other one, so none is slow if all are busy or far apart.
- * - Leaders do not circle fast, and no probation hides a sick node for long: a new suspect ends a probation, but only after
- *   its first 20 s. Time that a node spends working is no lateness.
+ * - Leaders do not circle fast, and no probation hides a sick node for long: a new suspect ends a probation, but only 20 s
+ *   after the leaders last moved. Time that a node spends working is no lateness.
  */
 
 /** A node is judged by its third worst of the last ten seconds, so one or two hiccups mean nothing. */
@@ -120,6 +120,8 @@ export class Judgement {
   readonly #self: NodeId;
   #verdict: SlowNode | undefined;
   #probationMs = PROBATION_MS_FIRST;
+  /** The time at which this node last gave up its leaders. */
+  #slowFromMs = Number.NEGATIVE_INFINITY;
   /** The last time at which this node was slow. */
   #slowUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -140,7 +142,9 @@ export class Judgement {
       if (node !== self && verdict !== undefined && (was === undefined || node < self)) return undefined;
     const suspect = suspectIn(reports);
     if (suspect?.node === self) return this.#suspected(nowMs, suspect);
-    const returnsInMs = this.#slowUntilMs + (suspect === undefined ? this.#probationMs : PROBATION_MS_FIRST) - nowMs;
+    const returnsAtMs =
+      suspect === undefined ? this.#slowUntilMs + this.#probationMs : this.#slowFromMs + PROBATION_MS_FIRST;
+    const returnsInMs = returnsAtMs - nowMs;
     return was !== undefined && returnsInMs > 0 ? { ...was, returnsInMs } : undefined;
   }
 
@@ -148,6 +152,7 @@ export class Judgement {
     if (this.#verdict === undefined) {
       const isRelapse = nowMs - this.#slowUntilMs < MEMORY_MS;
       this.#probationMs = isRelapse ? Math.min(2 * this.#probationMs, PROBATION_MS_MAX) : PROBATION_MS_FIRST;
+      this.#slowFromMs = nowMs;
     }
     this.#slowUntilMs = nowMs;
     return { cause, lateMs, othersMs, returnsInMs: undefined };

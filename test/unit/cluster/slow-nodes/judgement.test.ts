@@ -95,14 +95,20 @@ it('doubles the probation with each relapse, up to 20 minutes, and forgets after
   expect(probations).toEqual([20, 40, 80, 160, 320, 640, 1_200, 20]);
 });
 
-it('ends a probation of any length after 20 seconds when another node becomes slow', () => {
+it('ends a probation of any length at once when another node becomes slow', () => {
   const pass = threeNodes();
   for (const wellSeconds of [30, 50, 100]) {
     pass(1, DISK);
     pass(wellSeconds);
   }
   pass(60, DISK);
-  expect(pass(30, {}, DISK)).toEqual([19, 10, 0]);
+  expect(pass(30, {}, DISK)).toEqual([0, 29, 0]);
+});
+
+it('moves leaders no more often than every 20 seconds between nodes that are slow in turns', () => {
+  const pass = threeNodes();
+  pass(5, DISK);
+  expect(pass(30, {}, DISK)).toEqual([15, 14, 0]);
 });
 
 it.each([0, 18, 30])('finds a sick node %i seconds after hiccups of that node and another one', seconds => {
