@@ -253,6 +253,19 @@ it('a deleted queue is deleted in all shards, and its consumers are cancelled on
   }
 });
 
+it('a deletion counts the delayed messages of all partitions, also while its node has other commands', async () => {
+  const cluster = await ShellCluster.formed();
+  const client = await cluster.client('node-0');
+  await client.declare('q', { arguments: THREE });
+  await publish(cluster, client, 0, 96);
+  const due = BigInt(Math.round(client.node.clock.wallMs() + 600_000));
+  const headers = table({ 'x-opt-delivery-time': { type: 'int64', value: due } });
+  for (let i = 0; i < 96; i++)
+    client.publish('q', 'later', '', { headers: () => headers, properties: encodeProperties({ headers }) });
+  const deleted = client.session.deleteQueue({ name: 'q', ifUnused: false, ifEmpty: false });
+  expect(await client.answer('an answer', deleted)).toMatchObject({ value: { messageCount: 192 } });
+});
+
 const SEEDS = shareOf([1, 2, 3, 4]);
 
 it.each(SEEDS)('partitions lose, duplicate and reorder nothing while nodes are lost (%i)', async seed => {

@@ -133,7 +133,7 @@ export class SessionQueues {
   ): Promise<Decision | undefined> {
     const { siblings } = this.current(queue);
     // Without further partitions, the request must not wait here, or later publishes would overtake it (R1).
-    const others = siblings === undefined ? 0 : await this.#readyIn(siblings);
+    const others = siblings === undefined ? 0 : await this.#waitingIn(siblings);
     let left = 0;
     const deleted = await this.#ask(
       queue,
@@ -150,9 +150,17 @@ export class SessionQueues {
     return deleted?.kind === 'deleted' ? { ...deleted, messages: others + left + deleted.messages } : deleted;
   }
 
-  async #readyIn(partitions: readonly QueueRecord[]): Promise<number> {
-    const counts = await Promise.all(partitions.map(partition => this.count(partition)));
-    return counts.reduce((sum, counted) => sum + (counted.ok ? counted.value.messageCount : 0), 0);
+  /** The ready and delayed messages. The first count follows the publishes of this node (R1), but tells only the ready ones. */
+  async #waitingIn(partitions: readonly QueueRecord[]): Promise<number> {
+    const counts = await Promise.all(
+      partitions.map(async partition => {
+        const counted = await this.count(partition);
+        if (!counted.ok) return 0;
+        const seen = await this.home(partition)?.peekCount?.(partition.id);
+        return seen === undefined ? counted.value.messageCount : seen.ready + (seen.delayed ?? 0);
+      }),
+    );
+    return counts.reduce((sum, count) => sum + count, 0);
   }
 
   /** Repeats the request while the queue is moving to another shard. */
