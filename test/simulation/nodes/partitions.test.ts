@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { ask } from '../../../src/broker/gateway/ask-home.ts';
 import type { QueuePosition } from '../../../src/broker/operators/queued-message.ts';
 import { partitionsOf } from '../../../src/broker/records/topology-records.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
@@ -264,6 +265,24 @@ it('a deletion counts the delayed messages of all partitions, also while its nod
     client.publish('q', 'later', '', { headers: () => headers, properties: encodeProperties({ headers }) });
   const deleted = client.session.deleteQueue({ name: 'q', ifUnused: false, ifEmpty: false });
   expect(await client.answer('an answer', deleted)).toMatchObject({ value: { messageCount: 192 } });
+});
+
+it('if-empty does not delete a queue that gets partitions and messages while a slow node is asked', async () => {
+  const cluster = await ShellCluster.formed();
+  const { world } = cluster;
+  const [publisher, client] = [await cluster.client('node-0'), await cluster.client('node-1')];
+  await publisher.declare('q');
+  client.node.othersHaveGivenBack = new Promise(resolve => world.schedule(900, () => resolve(true)));
+  const deleted = client.session.deleteQueue({ name: 'q', ifUnused: false, ifEmpty: true });
+  const record = () => publisher.gateway.topology.queue('/', 'q')!;
+  await world.answer('the request is taken', publisher.node.cluster!.members.partitionChanges.change(record(), 2));
+  await world.until('two partitions', () => record().partCount === 2 && !record().partsChange!.isHeld);
+  // The first partition is empty again, and the second one is not.
+  await publish(cluster, publisher, 0, 64);
+  const first = publisher.gateway.home(record().home)!;
+  await world.answer('a purge', ask(first, { kind: 'purge', queue: record().id }));
+  expect(await client.answer('an answer', deleted)).toMatchObject({ error: { code: 'not-implemented' } });
+  expect(lengths(cluster)).toEqual([0, 32]);
 });
 
 const SEEDS = shareOf([1, 2, 3, 4]);

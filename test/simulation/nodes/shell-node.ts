@@ -69,6 +69,8 @@ export class ShellNode {
   diskMsMax: number;
   /** Each write takes this much longer. */
   diskMsMin = 0;
+  /** The answer of the other nodes when they are asked for the messages that wait for their clients. */
+  othersHaveGivenBack = Promise.resolve(true);
 
   constructor(options: ShellNodeOptions, deps: ShellNodeDependencies) {
     this.#options = options;
@@ -261,7 +263,7 @@ export class ShellNode {
               loginRefused: () => {},
               displaceElsewhere: client => namedClients.displaceElsewhere(client),
               refusal: () => cluster.standbys.refusal,
-              giveBackElsewhere: async () => true,
+              giveBackElsewhere: () => this.othersHaveGivenBack,
               wallMs: () => this.clock.wallMs(),
               monotonicMs: () => this.clock.monotonicMs(),
               after: (delayMs, callback) => this.clock.after(delayMs, callback),

@@ -147,6 +147,9 @@ export class SessionTopology {
         text: 'a node did not answer whether it holds messages of the queue for its clients',
       });
     }
+    // The queue may have got partitions meanwhile, and only the first one would be checked.
+    const divided = request.ifEmpty && checkOnePartition(this.queues.current(queue), 'if-empty');
+    if (divided) return failed(divided);
     this.#deps.events?.requested('queue.deleted', queue.name);
     const outcome = await this.queues.delete(queue, request);
     const { vhost, name } = queue;
