@@ -33,11 +33,19 @@ export const withProbeMark = (block: Uint8Array): Uint8Array =>
   withHeaders(block, new Map([[PROBE_MARK, { type: 'boolean', value: true }]]));
 
 /** The message block with further headers, or unchanged if that makes them too large. */
-export function withHeaders(block: Uint8Array, added: FieldTable): Uint8Array {
+const withHeaders = (block: Uint8Array, added: FieldTable): Uint8Array =>
+  withChangedHeaders(block, headers => new Map([...headers, ...added]), PROPERTIES_BYTES_MAX);
+
+/** The message block with other headers, or unchanged if its properties would have more than `bytesMax`. */
+export function withChangedHeaders(
+  block: Uint8Array,
+  change: (headers: FieldTable) => FieldTable,
+  bytesMax = Number.POSITIVE_INFINITY,
+): Uint8Array {
   const { exchange, routingKey, properties: encoded, body } = decodeMessageBlock(block);
   const properties = decodeProperties(encoded) ?? {};
-  const changed = encodeProperties({ ...properties, headers: new Map([...(properties.headers ?? []), ...added]) });
-  if (changed.length > PROPERTIES_BYTES_MAX) return block;
+  const changed = encodeProperties({ ...properties, headers: change(properties.headers ?? new Map()) });
+  if (changed.length > bytesMax) return block;
   const message = { exchange, routingKey, properties: changed, body: [body] };
   const out = new ByteWriter(messageBlockBytes(message));
   writeMessageBlock(out, message);

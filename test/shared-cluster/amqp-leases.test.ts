@@ -3,6 +3,7 @@ import { afterAll, beforeAll, it, type TestContext } from 'vitest';
 import type { LeasedDeliveries, LeaseRow } from '../../src/http-api/queues.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { RawClient, spoken } from '../harness/clients/raw-amqp-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually, nowMs } from '../harness/waiting.ts';
 
@@ -150,7 +151,31 @@ it.concurrent('has a lease for the very first delivery', async ({ expect, onTest
 
 it.concurrent('gives an empty receipt to a consumer that cannot have a lease', async context => {
   context.expect((await holding(context, 'alone', 1, {}, { exclusive: true })).receipts).toEqual(['']);
+  context.expect((await holding(context, 'automatic', 1, {}, { noAck: true })).receipts).toEqual(['']);
 });
+
+it.concurrent.for([8_192, 131_072])(
+  'gives its own receipt or none to a message whose headers nearly fill a frame of %i bytes',
+  async (frameMax, { expect, onTestFinished }) => {
+    const queue = `filled-${frameMax}`;
+    const connection = await connect(`amqp://127.0.0.1:${cluster.ports[1]!.amqp}?frameMax=${frameMax}`);
+    onTestFinished(() => connection.close());
+    const channel = await connection.createChannel();
+    await channel.assertQueue(queue);
+    // amqplib cannot send more than 64 KiB of headers.
+    const publisher = await RawClient.open(cluster.ports[0]!.amqp);
+    onTestFinished(() => publisher.end());
+    for (const room of [300, 80]) {
+      const headers = `x-receipt:S:copied;filler:S:${'x'.repeat(frameMax - room)}`;
+      publisher.send(spoken(`1 basic.publish routingKey=${queue} headers=${headers} body=job`));
+    }
+    const receipts: unknown[] = [];
+    await channel.consume(queue, message => receipts.push(message!.properties.headers!['x-receipt']), {
+      arguments: { 'x-lease': true },
+    });
+    await expect.poll(() => receipts).toEqual([expect.stringContaining(queue), undefined]);
+  },
+);
 
 it.concurrent('refuses a wrong, foreign or oversized renewal, which changes nothing', async context => {
   const { receipts, other } = await holding(context, 'guarded', 2);

@@ -10,7 +10,8 @@ import {
 } from '../../broker/port/broker.ts';
 import { REPLY_QUEUE } from '../../broker/port/names.ts';
 import { assert } from '../../lib/assert.ts';
-import { withHeaders } from '../../message/note-headers.ts';
+import type { FieldTable } from '../../message/field-table.ts';
+import { withChangedHeaders } from '../../message/note-headers.ts';
 import { RECEIPT_HEADER, Receipts } from '../../message/receipt.ts';
 import type { StreamFilter } from '../../message/stream-filter.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
@@ -93,7 +94,7 @@ export class ChannelConsumers {
       this.#context.scheduleConfirms();
       return;
     }
-    const sent = consumer.receipts === undefined ? delivery : withReceipt(delivery, consumer.receipts);
+    const sent = consumer.receipts === undefined ? delivery : this.#withReceipt(delivery, consumer.receipts);
     const frameBytes = this.#context.writer.frameBytesMissing(sent);
     if (frameBytes !== undefined) {
       this.#refuse(consumer, delivery, frameBytes);
@@ -102,6 +103,21 @@ export class ChannelConsumers {
     if (consumer.owesConsumeOk) this.#writeConsumeOk(consumer);
     const tag = consumer.isAutoAck ? this.#ledger.skip() : this.#ledger.add(consumer.handle, delivery.number);
     this.#context.writer.deliver(consumer.deliverHead, tag, sent);
+  }
+
+  /**
+   * The publisher may have copied the header of another delivery, so its value never reaches the client. Without a lease the header is
+   * empty, and without room in the client's frame it is missing.
+   */
+  #withReceipt(delivery: Delivery, receipts: Receipts): Delivery {
+    const value = delivery.receipt ? receipts.textOf(delivery.receipt) : '';
+    const changed = (change: (headers: FieldTable) => FieldTable): Delivery => ({
+      ...delivery,
+      content: withChangedHeaders(delivery.content, change),
+    });
+    const named = changed(headers => new Map([...headers, [RECEIPT_HEADER, { type: 'string', value }]]));
+    if (this.#context.writer.frameBytesMissing(named) === undefined) return named;
+    return changed(headers => new Map([...headers].filter(([name]) => name !== RECEIPT_HEADER)));
   }
 
   #refuse(consumer: ChannelConsumer, delivery: Delivery, frameBytes: number): void {
@@ -194,7 +210,7 @@ export class ChannelConsumers {
 
   #add(method: MethodOf<'basic.consume'>, queue: string): ChannelConsumer {
     const tag = method.consumerTag === '' ? `amq.ctag-${this.#context.generateName()}` : method.consumerTag;
-    const wantsLease = !method.noAck && asksForLease(method.arguments);
+    const wantsLease = asksForLease(method.arguments);
     const consumer: ChannelConsumer = {
       tag,
       queue,
@@ -360,11 +376,4 @@ export class ChannelConsumers {
     assert(this.#nextHandle < GONE_CONSUMER, 'consumer handles of a channel are used up');
     return this.#nextHandle++;
   }
-}
-
-/** Without a lease the header is empty, because the publisher may have copied that of another delivery. */
-function withReceipt(delivery: Delivery, receipts: Receipts): Delivery {
-  const value = delivery.receipt ? receipts.textOf(delivery.receipt) : '';
-  const content = withHeaders(delivery.content, new Map([[RECEIPT_HEADER, { type: 'string', value }]]));
-  return { ...delivery, content };
 }
