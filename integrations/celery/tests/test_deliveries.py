@@ -1,0 +1,78 @@
+"""What a renewal says. These tests need no node."""
+
+import socket
+import unittest
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+from amqp import Message
+
+from warren_celery.deliveries import OUTCOME_BYTES_MAX, SETTLED_BYTES_MAX, Lease, Link
+
+# A node refuses a renewal with more.
+DELIVERIES_MAX = 10_000
+RESULT = Message(b"x" * 60_000, content_type="application/json")
+
+
+class Renewals(unittest.TestCase):
+    def setUp(self):
+        ends = socket.socketpair()
+        for one in ends:
+            self.addCleanup(one.close)
+        connection = SimpleNamespace(connection_errors=(OSError,), connection=SimpleNamespace(sock=ends[0]))
+        consumer = SimpleNamespace(connection=connection, event_dispatcher=None)
+        self.link = Link(consumer, call_soon=lambda *_: None, wake=lambda: None)
+        self.lease = Lease(self.link)
+
+    def open(self, count, name="task"):
+        return [self.lease.open(f"{name}-{i}", Mock()) for i in range(count)]
+
+    def succeed(self, deliveries):
+        for one in deliveries:
+            one.tell("result", RESULT, lambda _: None)
+            one.basic_ack(1)
+
+    def renew(self):
+        """Returns the entries of each request."""
+        requests = []
+
+        def post(entries):
+            requests.append(entries)
+            return {one["receipt"]: 0 for one in entries if "outcome" not in one}
+
+        self.lease.renew(post, self.link.lost_at)
+        return requests
+
+    def test_released_deliveries_do_not_fill_the_request(self):
+        self.open(1, "running")
+        waiting = self.open(DELIVERIES_MAX + 1)
+        self.link.lose()
+        for one in waiting:
+            self.lease.release(one)
+        released = {"receipt": waiting[-1].receipt, "outcome": "release"}
+        self.assertEqual(self.renew(), [[released, {"receipt": "running-0"}]])
+
+    def test_a_connected_worker_keeps_only_its_latest_results(self):
+        deliveries = self.open(100)
+        self.succeed(deliveries)
+        self.link.lose()
+        [entries] = self.renew()
+        self.assertEqual(entries[0]["receipt"], deliveries[-1].receipt)
+        self.assertLess(SETTLED_BYTES_MAX / 2, sum(len(one["result"]) for one in entries))
+        self.assertLess(sum(len(one["result"]) for one in entries), SETTLED_BYTES_MAX)
+
+    def test_one_round_reports_all_outcomes_the_newest_first(self):
+        deliveries = self.open(120)
+        self.link.lose()
+        self.succeed(deliveries)
+        requests = self.renew()
+        left = [one.receipt for one in reversed(deliveries)]
+        self.assertGreater(len(requests), 1)
+        for entries in requests:
+            results = [one["result"] for one in entries if one.get("outcome") == "ack"]
+            self.assertLess(sum(map(len, results[1:])), OUTCOME_BYTES_MAX)
+            # The broker would requeue a delivery that is not named.
+            self.assertEqual([one["receipt"] for one in entries], left)
+            left = left[len(results) :]
+        self.assertEqual(left, [])
+        self.assertTrue(self.lease.is_idle_for(3600))
