@@ -112,7 +112,8 @@ await runAcceptance('The package for Celery', async () => {
           await test(name, python, ['returned']),
           await test(name, python, ['redriven']),
           await test(name, python, ['workers']),
-          await test(name, python, ['leased']),
+          await test(name, python, ['leased.Ends']),
+          await test(name, python, ['leased.Reports', 'leased.Fallbacks']),
         ]
       : []),
   ];

@@ -72,7 +72,10 @@ class Vhost:
 
 
 class Proxy:
-    """Another address of a node. After `hang`, it accepts connections and bytes, and answers nothing, until `cut`."""
+    """Another address of a node. After `hang`, it accepts connections and bytes, and answers nothing, until `cut`.
+
+    While `refuses` is set, it closes each new connection.
+    """
 
     def __init__(self, stack, port):
         self._stack, self._port = stack, port
@@ -80,6 +83,7 @@ class Proxy:
         self._sockets, self._passed = [], []
         self._hangs = threading.Event()
         self.hang = self._hangs.set
+        self.refuses = False
         self.address = f"127.0.0.1:{self._server.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -98,6 +102,9 @@ class Proxy:
         with suppress(OSError):
             while True:
                 client = self._stack.enter_context(self._server.accept()[0])
+                if self.refuses:
+                    client.close()
+                    continue
                 node = self._stack.enter_context(socket.create_connection(("127.0.0.1", self._port)))
                 self._sockets += [client, node]
                 for ends in (client, node), (node, client):

@@ -5,9 +5,7 @@ import signal
 import socket
 import time
 from types import SimpleNamespace
-from unittest.mock import patch
 
-import celery
 from celery import Celery, chord
 from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until, worker
 from kombu import Queue
@@ -98,6 +96,37 @@ class Ends(LeaseScene):
         self.assertRegex(" ".join(self.end_of(soft)), "failed raised SoftTimeLimitExceeded")
         self.check_no_lease_is_left()
         self.assertEqual([len(self.runs(name)) for name in ("hard", "soft")], [1, 1])
+
+    def test_tasks_end_while_the_worker_reaches_no_amqp_port(self):
+        self.open()
+        self.start(processes=4, worker_max_tasks_per_child=1)
+        returns, killed = self.hold("returns"), self.hold("killed")
+        hard, soft = self.hold("hard", time_limit=6), self.hold("soft", soft_time_limit=6)
+        self.proxy.refuses = True
+        self.cut(4)
+        self.let_go("returns")
+        os.kill(int(self.runs("killed")[0]), signal.SIGKILL)
+        self.assertEqual(self.end_of(returns), ("done", None))
+        self.assertRegex(" ".join(self.end_of(hard)), "failed raised TimeLimitExceeded")
+        self.assertRegex(" ".join(self.end_of(soft)), "failed raised SoftTimeLimitExceeded")
+        self.check_no_lease_is_left()
+        self.assertEqual(len(self.logged("Connected to")), 1)
+        self.proxy.refuses = False
+        results = [killed, *(self.hold(name) for name in "abc")]
+        self.let_go("killed", *"abc")
+        self.assertEqual({self.end_of(one)[0] for one in results}, {"done"})
+        self.assertEqual([len(self.runs(name)) for name in ("returns", "hard", "soft", "killed")], [1, 1, 1, 2])
+
+    def test_an_outcome_that_the_pool_has_half_read_ends_its_lease(self):
+        self.open()
+        self.start()
+        result = self.hold("one", "returns in halves")
+        until("the first half", lambda: self.runs("one.half"))
+        # The loop has read the half when it answers.
+        until("an answer", lambda: self.app.control.ping(timeout=0.5, limit=1))
+        self.cut(1)
+        self.let_go("one")
+        self.assertEqual((self.end_of(result)[0], len(self.runs("one"))), ("done", 1))
 
     def test_a_revoked_task_ends_its_lease(self):
         self.open()
@@ -299,10 +328,12 @@ class Fallbacks(LeaseScene):
         self.assertIn("a queue gives none, as for the routing key 'celery.parts'", line)
 
     def test_with_another_celery(self):
-        with patch.multiple(celery, VERSION=(5, 7, 0), __version__="5.7.0"):
-            self.assertEqual(
-                internals.untested_for_leases(SimpleNamespace(pool=None)), "leases are not tested with Celery 5.7.0"
-            )
+        self.open()
+        self.check_as_without_leases("not tested with Celery 5.6.4", pretended_release=[5, 6, 4])
+
+    def test_with_a_celery_that_settles_in_another_way(self):
+        consumer = SimpleNamespace(pool=None, call_soon_ack=print)
+        self.assertIn("not tested with this development version", internals.untested_for_leases(consumer))
 
     def test_without_the_argument(self):
         self.open()

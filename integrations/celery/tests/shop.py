@@ -8,6 +8,8 @@ import signal
 import time
 from pathlib import Path
 
+import celery
+from billiard.connection import Connection
 from celery import Celery, Task, group
 from celery.exceptions import Reject
 from celery.worker.request import Request
@@ -23,6 +25,25 @@ def note(file, line):
 
 def lines(file):
     return Path(file).read_text().splitlines() if Path(file).exists() else []
+
+
+def wait_for(file):
+    while not Path(file).exists():
+        time.sleep(0.02)
+
+
+def pause_in_next_outcome(file):
+    """This process of the prefork pool writes half of its outcome, and the rest when a second file exists."""
+    send = Connection._send
+
+    def send_halves(pipe, data):
+        Connection._send = send
+        send(pipe, data[: len(data) // 2])
+        note(f"{file}.half", "written")
+        wait_for(f"{file}.go")
+        send(pipe, data[len(data) // 2 :])
+
+    Connection._send = send_halves
 
 
 class Careless(Task):
@@ -70,7 +91,7 @@ def error_named(name):
 
 
 def make_app(settings):
-    """`queues`, `send_seconds` and `leases` are no settings of Celery."""
+    """`queues`, `send_seconds`, `pretended_release` and `leases` are no settings of Celery."""
     app = Celery("shop", set_as_current=False)
     queues = [
         Queue(name, no_declare=True) for name in settings.get("queues", [settings.get("task_default_queue", "celery")])
@@ -235,8 +256,10 @@ def make_app(settings):
         if self.request.retries:
             return "retried"
         note(file, os.getpid())
-        while not Path(f"{file}.go").exists():
-            time.sleep(0.02)
+        if end == "returns in halves":
+            pause_in_next_outcome(file)
+        else:
+            wait_for(f"{file}.go")
         if end == "raises":
             raise ValueError("the card has expired")
         if end == "retries":
@@ -277,4 +300,6 @@ def make_app(settings):
 
 if "SHOP_SETTINGS" in os.environ:
     app = make_app(json.loads(os.environ["SHOP_SETTINGS"]))
+    if version := app.conf.get("pretended_release"):
+        celery.VERSION, celery.__version__ = tuple(version), ".".join(map(str, version))
     app.set_default()

@@ -5,11 +5,13 @@ A new release of Celery can change any of these. `tests/test_internals.py` names
 
 from __future__ import annotations
 
+import inspect
 import logging
 import sys
 from collections.abc import Callable, Iterator
 from functools import cache, partial, wraps
 from typing import Any
+from weakref import WeakKeyDictionary
 
 import amqp
 import celery
@@ -26,10 +28,12 @@ logger = logging.getLogger(__name__)
 
 # The newest release of Celery with which the tests have run.
 TESTED = (5, 6)
-# The releases with which the tests of leases have run.
-TESTED_WITH_LEASES = {(5, 2), (5, 3), (5, 4), (5, 5), (5, 6)}
+# The tests of leases have run with each series up to this release. Even a patch release can change the worker's loop.
+TESTED_WITH_LEASES = (5, 6, 3)
 # A pool that stops looks for the results of all its processes within this time.
 ROUND_SECONDS = 0.1
+# A process of the prefork pool reports its own start and end, and those of one task.
+REPORTS_MAX = 4
 
 Call = Callable[..., Any]
 
@@ -238,8 +242,11 @@ def read_results_promptly(pool: Any) -> None:
 
 def untested_for_leases(consumer: Any) -> str | None:
     kind = type(consumer.pool)
-    if tuple(celery.VERSION[:2]) not in TESTED_WITH_LEASES:
+    if not (5, 2) <= tuple(celery.VERSION[:3]) <= TESTED_WITH_LEASES:
         return f"leases are not tested with Celery {celery.__version__}"
+    # Celery's development branch has the number of an earlier release. Its settlements bypass `wrap_consumer`.
+    if hasattr(consumer, "call_soon_ack"):
+        return f"leases are not tested with this development version of Celery {celery.__version__}"
     if kind not in (prefork.TaskPool, thread.TaskPool):
         return f"leases are tested only with the pools prefork and threads, not with {kind.__module__}"
     return None if consumer.hub else "leases are not tested without Celery's event loop"
@@ -317,12 +324,14 @@ def keep_running_jobs(consumer: Any) -> None:
     """After a reconnect, the prefork pool knows exactly the tasks that its processes have got, and their time limits.
 
     It would forget each task whose process has not yet reported its start, and from Celery 5.3 to 5.5 also those that
-    run. It would take all processes for idle, so a new task could wait behind a long one. Celery clears all timers.
+    run. It would take all processes for idle, so a new task could wait behind a long one. Celery clears all timers,
+    and drops the part of an outcome that it has read.
     """
     if not is_async_prefork(consumer.pool):
         return
     timer, pool = consumer.hub.timer, consumer.pool._pool
     jobs = pool._cache
+    readings: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
 
     def flush_unsent(flush: Call) -> None:
         # A cold shutdown has stopped the pool already.
@@ -348,6 +357,52 @@ def keep_running_jobs(consumer: Any) -> None:
         for eta, priority, entry in kept:
             timer.enter_at(entry, eta, priority)
 
+    def go_on_reading(original: Call, add_reader: Call, fd: int, callback: Call) -> Any:
+        process = pool._fileno_to_outq[fd]
+        reading = readings.get(process)
+        if reading is None or inspect.getgeneratorstate(reading) != inspect.GEN_SUSPENDED:
+            reading = readings[process] = original(add_reader, fd, callback)
+        return reading
+
     consumer.pool.has_warren = True
     _wrap(consumer.pool, "flush", flush_unsent)
     _wrap(timer, "clear", clear)
+    _wrap(pool._result_handler, "_recv_message", go_on_reading)
+
+
+def while_connecting(consumer: Any, call: Callable[[], None]) -> None:
+    """Calls before each connection of the worker, after each failed attempt, and every second between the attempts."""
+
+    def retry(original: Call, *args: Any, callback: Call, **options: Any) -> Any:
+        def between_attempts() -> None:
+            callback()
+            call()
+
+        return original(*args, callback=between_attempts, **options)
+
+    def connect(original: Call, connection: Any) -> Any:
+        call()
+        _wrap(connection, "ensure_connection", retry)
+        try:
+            return original(connection)
+        finally:
+            del connection.ensure_connection
+
+    _wrap(consumer, "ensure_connected", connect)
+
+
+def tend_pool(consumer: Any) -> None:
+    """Does for the prefork pool what only Celery's loop does: reads outcomes, replaces processes, enforces time limits.
+
+    Starts no task, and never waits for a process. Only for the loop's thread, while the loop does not run.
+    """
+    if not is_async_prefork(consumer.pool) or not consumer.pool._pool._registered_with_event_loop:
+        return
+    hub, pool = consumer.hub, consumer.pool._pool
+    for fd in list(pool._fileno_to_outq) * REPORTS_MAX:
+        pool.handle_result_event(fd)
+    hub.fire_timers(max_timers=len(hub.timer))
+    pool.maintain_pool()
+    # A process has exited before it read its task.
+    if pool.outbound_buffer:
+        consumer.pool.flush()

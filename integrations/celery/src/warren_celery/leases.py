@@ -5,6 +5,7 @@ delivery stays open only while Celery will still settle it:
 
 - When Celery leaves a connection, each task that the pool does not run is released, and never starts afterwards.
 - A task whose job has ended without a settlement is released.
+- While Celery reconnects, the outcomes of the prefork pool are read all the same.
 - Time limits go on, and the acknowledgement timeout of the queue ends the lease of a task that hangs.
 - A worker that exits releases everything.
 """
@@ -89,6 +90,7 @@ class KeepingTasks(bootsteps.StartStopStep):
             renewals.post([], ask=True)
             self._renewals = renewals
             internals.keep_running_jobs(consumer)
+            internals.while_connecting(consumer, partial(self._tend, consumer))
             internals.after_shutdown(consumer, renewals.end)
         return renewals
 
@@ -163,6 +165,13 @@ class KeepingTasks(bootsteps.StartStopStep):
         if self._link is not None:
             self._link.is_left = True
             self._link.check_socket()
+        self._release_waiting()
+
+    def _tend(self, consumer: Any) -> None:
+        internals.tend_pool(consumer)
+        self._release_waiting()
+
+    def _release_waiting(self) -> None:
         for delivery in self._renewals.deliveries() if self._renewals else ():
             request, job = delivery.request, delivery.job
             if job is None or internals.withdraw(job, request):
