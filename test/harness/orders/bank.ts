@@ -16,6 +16,8 @@ export type Answer =
 /** The record of the attempts at one job, and the answers to the next ones. */
 export class Account {
   begun = 0;
+  /** The worker of the last attempt. */
+  worker = '';
   /** The number of attempts that have run to their end. */
   ended = 0;
   /** The last answer is repeated. */
@@ -28,7 +30,8 @@ export class Account {
 
 /**
  * The service that all jobs call. A job sends its id and its worker's name, reads the answer, and sends another line when it has run to
- * its end. A call of `job.step` adds its name to the first line, and always succeeds.
+ * its end. A call of `job.step` adds its name to the first line, and always succeeds. A task of Celery adds `#` and the mark
+ * of its message to the id.
  */
 export class Bank {
   readonly runs = new SecondRuns();
@@ -37,8 +40,9 @@ export class Bank {
     const lines = createInterface({ input: socket }).on('error', () => {});
     socket.on('error', () => {});
     lines.once('line', async line => {
-      const [id, worker, step] = line.split(' ') as [string, string, string?];
-      const end = this.runs.begin(id, worker, step);
+      const [job, worker, step] = line.split(' ') as [string, string, string?];
+      const [id, message] = job.split('#') as [string, string?];
+      const end = this.runs.begin(id, worker, step, message);
       if (step !== undefined) {
         end('returned');
         socket.write('{}\n');
@@ -47,6 +51,7 @@ export class Bank {
       lines.once('line', () => end('returned')).once('close', end);
       const account = this.of(id);
       account.begun++;
+      account.worker = worker;
       lines.once('line', () => account.ended++);
       const answer = account.answers.length > 1 ? account.answers.shift() : account.answers[0];
       await account.during?.(worker);

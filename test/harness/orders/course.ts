@@ -2,7 +2,6 @@ import { delay, nowMs } from '../waiting.ts';
 import type { Account, Bank } from './bank.ts';
 import { isLiving, type Operator, type State } from './operator.ts';
 import { isSerializable, isStorable, LONG, type Order, type Setup, stepsBefore } from './order.ts';
-import type { Cause } from './second-runs.ts';
 import type { Shop } from './shop.ts';
 
 /** The promises of `docs/use/job-state.md`, and that about second runs. */
@@ -61,14 +60,15 @@ export class Course {
   }
 
   /** An interrupted publisher, task or poll of Celery publishes again, and a queue that does not deduplicate stores each copy. */
-  excuseCopies(cause: Cause): void {
+  excuseCopies(cause: 'connection lost' | 'worker killed'): void {
     const { steps, retries, victim } = this.order;
-    const { setup, bank } = this.#world;
-    if (this.#isSending) for (const { id } of steps) bank.runs.excuse(id, cause);
+    const { setup, bank, shop } = this.#world;
+    const isKept = cause === 'connection lost' && shop.hasLeases(this.#account.worker);
+    if (this.#isSending && !isKept) for (const { id } of steps) bank.runs.excuse(id, cause);
     for (const [i, step] of setup === 'jobs' ? [] : steps.entries()) {
       const publishes = [step, ...(step === victim ? retries : [])];
       if (!publishes.some(one => 'queue' in one && one.queue === 'plain')) continue;
-      for (let copies = 0; copies <= i; copies++) bank.runs.excuse(step.id, cause);
+      for (let copies = 0; copies <= i; copies++) bank.runs.excuse(step.id, 'published twice');
     }
   }
 

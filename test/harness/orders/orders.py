@@ -6,8 +6,10 @@ import json
 import os
 import socket
 import sys
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 
+import amqp
 import warren_celery
 from celery import VERSION, Celery, chain, chord, signals
 from kombu import Exchange, Queue
@@ -50,6 +52,16 @@ ARGUMENTS = {
     "UnicodeTranslateError": ("é", 0, 1, "invalid IBAN"),
 }
 SEND_SECONDS = warren_celery.attempts.SEND_SECONDS
+publish = amqp.Channel._basic_publish
+
+
+def publish_with_mark(channel, message, *args, **options):
+    """Tells the copies of a repeated publish from a message that is delivered again."""
+    message.properties["application_headers"] = {**(message.headers or {}), "mark": uuid.uuid4().hex}
+    return publish(channel, message, *args, **options)
+
+
+amqp.Channel._basic_publish = amqp.Channel.basic_publish = publish_with_mark
 
 
 @signals.task_prerun.connect
@@ -62,7 +74,7 @@ def step(self, *given, expects=None, patience=None):
     """Calls the bank, and tells it when the attempt has run to its end."""
     assert expects is None or given == (VALUES[expects],), "the step has got another value"
     with socket.create_connection(("127.0.0.1", SETUP["bank"])) as bank:
-        bank.sendall(f"{self.request.id} {SETUP['name']}\n".encode())
+        bank.sendall(f"{self.request.id}#{self.request.mark} {SETUP['name']}\n".encode())
         answer = json.loads(bank.makefile().readline())
         if answer["kind"] == "retry":
             raise self.retry(

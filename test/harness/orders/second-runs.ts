@@ -7,9 +7,9 @@ import { nowMs } from '../waiting.ts';
 
 /**
  * The closed list of causes. The planned restart of a node is none, unless its deadline cuts a job off. `redriven`: a dead letter is sent
- * back, which excuses no job or step that has returned.
+ * back, which excuses no job or step that has returned. `published twice` excuses no second run of the same message.
  */
-export type Cause = 'threw' | 'timed out' | 'replayed' | 'redriven' | Interruption;
+export type Cause = 'threw' | 'timed out' | 'replayed' | 'redriven' | 'published twice' | Interruption;
 type Interruption = 'worker killed' | 'stopped at a deadline' | 'connection lost';
 
 /** After this time, the acknowledgement of a run must be stored, so an interruption no longer concerns the run. */
@@ -20,6 +20,8 @@ export interface Run {
   /** A step is judged like a job: only its own error lets it run again, and not a later one of its handler. */
   readonly step: string | undefined;
   readonly worker: string;
+  /** Differs for each publish of the job. Undefined if the application does not tell. */
+  readonly message: string | undefined;
   readonly beganMs: number;
   endedMs: number;
   /** The outcome of the application's own code; an error from Warren's client is no outcome. `gave up`: a permanent failure. */
@@ -48,8 +50,8 @@ export class SecondRuns {
   }
 
   /** Records a run, and returns the function that records its end. Only the first end counts. */
-  begin(job: string, worker: string, step?: string): (outcome?: Run['outcome']) => void {
-    const run: Run = { job, step, worker, beganMs: this.#nowMs(), endedMs: Infinity, outcome: undefined };
+  begin(job: string, worker: string, step?: string, message?: string): (outcome?: Run['outcome']) => void {
+    const run: Run = { job, step, worker, message, beganMs: this.#nowMs(), endedMs: Infinity, outcome: undefined };
     const steps = getOrCreate(this.#runs, job, () => new Map<string | undefined, Run[]>());
     getOrCreate(steps, step, () => []).push(run);
     return outcome => {
@@ -87,14 +89,19 @@ export class SecondRuns {
       for (let i = 1; i < runs.length; i++) {
         unused.unshift(...this.#excusesAfter(runs[i - 1]!));
         const hasReturned = runs[i - 1]!.outcome === 'returned';
-        const at = unused.findIndex(
-          ({ cause, fromMs }) => fromMs <= runs[i]!.beganMs && !(cause === 'redriven' && hasReturned),
-        );
-        if (at < 0) {
+        const { message, beganMs } = runs[i]!;
+        const isNew = message !== undefined && !runs.slice(0, i).some(run => run.message === message);
+        const fits = ({ cause, fromMs }: Excuse): boolean =>
+          fromMs <= beganMs && (cause === 'redriven' ? !hasReturned : cause !== 'published twice' || isNew);
+        // A retry or a copy must not use up the excuse of a redelivery that follows it.
+        const ofNew = isNew ? (['threw', 'published twice'] as const) : [];
+        const preferred = ofNew.flatMap(cause => unused.filter(one => one.cause === cause));
+        const excuse = [...preferred, ...unused].find(fits);
+        if (excuse === undefined) {
           unexplained.push(`run ${i + 1} of ${job}${step ? `, step ${step}` : ''}: ${runs.map(described).join('; ')}`);
           break;
         }
-        const { cause } = unused.splice(at, 1)[0]!;
+        const { cause } = unused.splice(unused.indexOf(excuse), 1)[0]!;
         causes[cause] = (causes[cause] ?? 0) + 1;
       }
     }
