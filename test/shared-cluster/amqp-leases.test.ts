@@ -1,6 +1,7 @@
 import { type ConsumeMessage, connect } from 'amqplib';
 import { afterAll, beforeAll, it, type TestContext } from 'vitest';
 import type { LeasedDeliveries, LeaseRow } from '../../src/http-api/queues.ts';
+import { CLOSED_LEASE_MS } from '../../src/message/job-lease.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RawClient, spoken } from '../harness/clients/raw-amqp-client.ts';
@@ -28,7 +29,7 @@ async function leased(deliveries: readonly object[], ask = false): Promise<strin
 }
 
 /** A worker behind a proxy holds all jobs of a new queue. Their ids are the queue's name with a number. */
-async function holding({ onTestFinished }: TestContext, queue: string, count: number, settings = {}, options = {}) {
+async function holding({ onTestFinished }: TestContext, queue: string, count: number, settings = {}, { heartbeat = 0, exclusive = false } = {}) {
   const other = await (await cluster.connect('guest')).createConfirmChannel();
   await other.assertQueue(queue, { arguments: { 'x-track': '1h', ...settings } });
   for (let i = 0; i < count; i++)
@@ -36,12 +37,12 @@ async function holding({ onTestFinished }: TestContext, queue: string, count: nu
   await other.waitForConfirms();
   const proxy = await startCutProxy(cluster.ports[1]!.amqp);
   onTestFinished(proxy.close);
-  const connection = await connect(`amqp://${proxy.address}`, { clientProperties: { connection_name: 'mailer' } });
+  const connection = await connect(`amqp://${proxy.address}?heartbeat=${heartbeat}`, { clientProperties: { connection_name: 'mailer' } });
   const channel = await connection.on('error', () => {}).createChannel();
   const held: ConsumeMessage[] = [];
   const { consumerTag } = await channel.consume(queue, message => message && held.push(message), {
     arguments: { 'x-lease': true },
-    ...options,
+    exclusive,
   });
   await eventually('the deliveries', () => held.length === count);
   const receipts = held.map(({ properties }) => properties.headers!['x-receipt'] as string);
@@ -94,7 +95,7 @@ it.concurrent('changes nothing when a worker asks, and tells it when its lease h
   context.expect(await leased(some, true)).toEqual([]);
   context.expect(await other.checkQueue('asked')).toMatchObject({ consumerCount: 1, messageCount: 0 });
   await cut();
-  context.expect(await leased(some, true)).toEqual([receipts[0]]);
+  await context.expect.poll(() => leased(some, true), { timeout: 4_000 }).toEqual([receipts[0]]);
   context.expect(await leasesOf('asked')).toMatchObject([{ messages: 2 }]);
 });
 
@@ -114,6 +115,24 @@ it.concurrent('ends the short lease of a dead worker, and counts the attempt', a
   proxy.cut();
   await context.expect.poll(() => stateOf('poison-0'), { timeout: 20_000 }).toMatchObject({ state: 'failed' });
   context.expect(nowMs() - cutMs).toBeGreaterThan(4_000);
+});
+
+it.concurrent('starts the long lease when heartbeats are missed, because the worker may live', async context => {
+  const { proxy } = await holding(context, 'silent', 1, {}, { heartbeat: 1 });
+  proxy.freeze(true);
+  const lease = await eventually('the lease', async () => (await leasesOf('silent'))[0]);
+  context.expect(lease.left_ms).toBeGreaterThan(CLOSED_LEASE_MS);
+});
+
+it.concurrent('keeps the lease of a delivery whose queue has moved to another shard since', async context => {
+  const { receipts, cut, ready, other } = await holding(context, 'moved', 2, { 'x-track': undefined });
+  await eventually('the move', async () => (await http().ask('PUT', '/api/queues/%2F/moved/relocate')).status < 300);
+  await cut();
+  const deliveries = receipts.map(receipt => ({ receipt }));
+  context.expect([await leased(deliveries, true), await leased(deliveries)]).toEqual([receipts, receipts]);
+  await leased([{ receipt: receipts[0], outcome: 'ack' }]);
+  context.expect([await leasesOf('moved'), await ready()]).toEqual([[], 1]);
+  context.expect(await other.get('moved')).toMatchObject({ properties: { messageId: 'moved-1' } });
 });
 
 it.concurrent('starts no lease when the worker or an operator closes the connection', async context => {

@@ -7,12 +7,13 @@ import time
 from types import SimpleNamespace
 
 from celery import Celery, chord
-from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until, worker
+from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, Proxy, administer, until, worker
 from kombu import Queue
 from lease_scene import LeaseScene
 from shop import lines
 
 from warren_celery import internals
+from warren_celery.renewals import ASK_SECONDS
 
 POOLS = "prefork", "threads"
 NO_LEASE = "Tasks have no lease"
@@ -259,6 +260,20 @@ class Reports(LeaseScene):
         until("the worker's notice", lambda: self.logged("Connection to broker lost"))
         self.let_go("one")
         self.assertEqual((self.end_of(result)[0], len(self.runs("one"))), ("done", 1))
+
+    def test_a_question_that_no_node_answers_is_soon_repeated(self):
+        self.open()
+        http = Proxy(self.stack, CLUSTER["amqp"][1] + 10_000)
+        self.start(result_backend=f"warren_celery:Results+http://{http.address}")
+        self.hold("one")
+        [receipt] = self.proxy.receipts()
+        self.proxy.hang()
+        http.refuses = True
+        http.cut()
+        until("the question", lambda: self.logged("cannot renew"))
+        self.vhost.renew([{"receipt": receipt}])
+        http.refuses = False
+        until("the worker's notice", lambda: self.logged("Connection to broker lost"), seconds=ASK_SECONDS - 5)
 
     def test_a_chord_goes_on(self):
         self.open()

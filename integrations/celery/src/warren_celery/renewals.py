@@ -8,7 +8,7 @@ import threading
 import time
 from functools import partial
 
-from .api import Api, WarrenError, path_of, reason_of
+from .api import Api, Unavailable, WarrenError, path_of, reason_of
 from .deliveries import Delivery, Entry, Link
 from .reasons import named
 
@@ -18,7 +18,8 @@ logger = logging.getLogger(__name__)
 CHECK_SECONDS = 1.0
 RENEW_SECONDS = 3.0
 # A frozen node closes no socket. So a busy worker asks this often whether its lease has begun.
-ASK_SECONDS = 8.0
+# That leaves time for a node that does not answer. A question that no node answers is repeated like a renewal.
+ASK_SECONDS = 15.0
 # The time for which a node may answer, before the next one is asked.
 ANSWER_SECONDS = 4.0
 # The outcomes of this time share one renewal.
@@ -37,6 +38,7 @@ class Renewals:
         self._thread = threading.Thread(target=self._run, name="warren-leases", daemon=True)
         self._is_ending = False
         self._is_failing = False
+        self._asks_at = time.monotonic() + ASK_SECONDS
 
     def post(self, deliveries: list[Entry], ask: bool = False) -> dict[str, int]:
         """Returns the acknowledgement timeout of each receipt that is leased."""
@@ -76,7 +78,7 @@ class Renewals:
             self._thread.join(EXIT_SECONDS)
 
     def _run(self) -> None:
-        asked_at, renewed_at, is_last = time.monotonic(), -math.inf, False
+        renewed_at, is_last = -math.inf, False
         while not is_last:
             is_woken = self._wake.wait(CHECK_SECONDS)
             self._wake.clear()
@@ -88,8 +90,8 @@ class Renewals:
                 # The newest lease is the most urgent, because it may last only 5 seconds.
                 for link in reversed(self._all()):
                     self._renew(link)
-            if now >= asked_at + ASK_SECONDS:
-                asked_at = now
+            if now >= self._asks_at:
+                self._asks_at = now + ASK_SECONDS
                 for link in self._all():
                     self._ask(link)
             if is_woken and not is_last:
@@ -101,8 +103,12 @@ class Renewals:
                 self._attempt(partial(self._lose_if_leased, link, question))
 
     def _lose_if_leased(self, link: Link, question: list[Entry]) -> None:
-        if self.post(question, ask=True):
-            link.lose()
+        try:
+            if self.post(question, ask=True):
+                link.lose()
+        except Unavailable:
+            self._asks_at = min(self._asks_at, time.monotonic() + RENEW_SECONDS)
+            raise
 
     def _renew(self, link: Link) -> None:
         if link.lost_at is None:

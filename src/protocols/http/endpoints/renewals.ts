@@ -122,7 +122,7 @@ async function renew(session: BrokerSession, lease: NamedLease): Promise<boolean
 /** Asks the queue's leader, without an entry in the log. */
 async function hasBegun({ management }: Call, vhost: string, { receipts }: NamedLease): Promise<boolean> {
   const queue = management.topology.queue(vhost, receipts.queue);
-  return queue !== undefined && orRefuse(await management.leases(queue, leaseIdOf(receipts))).length > 0;
+  return queue !== undefined && orRefuse(await management.begunLeases.of(queue)).has(leaseIdOf(receipts));
 }
 
 const renewLeases = action(
