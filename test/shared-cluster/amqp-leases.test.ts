@@ -29,7 +29,13 @@ async function leased(deliveries: readonly object[], ask = false): Promise<strin
 }
 
 /** A worker behind a proxy holds all jobs of a new queue. Their ids are the queue's name with a number. */
-async function holding({ onTestFinished }: TestContext, queue: string, count: number, settings = {}, { heartbeat = 0, exclusive = false } = {}) {
+async function holding(
+  { onTestFinished }: TestContext,
+  queue: string,
+  count: number,
+  settings = {},
+  { heartbeat = 0, exclusive = false } = {},
+) {
   const other = await (await cluster.connect('guest')).createConfirmChannel();
   await other.assertQueue(queue, { arguments: { 'x-track': '1h', ...settings } });
   for (let i = 0; i < count; i++)
@@ -37,7 +43,9 @@ async function holding({ onTestFinished }: TestContext, queue: string, count: nu
   await other.waitForConfirms();
   const proxy = await startCutProxy(cluster.ports[1]!.amqp);
   onTestFinished(proxy.close);
-  const connection = await connect(`amqp://${proxy.address}?heartbeat=${heartbeat}`, { clientProperties: { connection_name: 'mailer' } });
+  const connection = await connect(`amqp://${proxy.address}?heartbeat=${heartbeat}`, {
+    clientProperties: { connection_name: 'mailer' },
+  });
   const channel = await connection.on('error', () => {}).createChannel();
   const held: ConsumeMessage[] = [];
   const { consumerTag } = await channel.consume(queue, message => message && held.push(message), {
@@ -101,9 +109,9 @@ it.concurrent('changes nothing when a worker asks, and tells it when its lease h
 
 it.concurrent('keeps the deliveries of a cancelled consumer, and of one whose node has noticed nothing', async context => {
   const cancelled = await holding(context, 'cancelled', 1);
+  const { proxy, receipts } = await holding(context, 'unnoticed', 1);
   await cancelled.channel.cancel(cancelled.consumerTag);
   await cancelled.cut();
-  const { proxy, receipts } = await holding(context, 'unnoticed', 1);
   proxy.freeze(true);
   const all = [...cancelled.receipts, ...receipts];
   context.expect(await leased(all.map(receipt => ({ receipt })))).toEqual(all);
