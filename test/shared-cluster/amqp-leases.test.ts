@@ -34,7 +34,7 @@ async function holding(
   queue: string,
   count: number,
   settings = {},
-  { heartbeat = 0, exclusive = false } = {},
+  { heartbeat = 0, exclusive = false, noAck = false } = {},
 ) {
   const other = await (await cluster.connect('guest')).createConfirmChannel();
   await other.assertQueue(queue, { arguments: { 'x-track': '1h', ...settings } });
@@ -51,6 +51,7 @@ async function holding(
   const { consumerTag } = await channel.consume(queue, message => message && held.push(message), {
     arguments: { 'x-lease': true },
     exclusive,
+    noAck,
   });
   await eventually('the deliveries', () => held.length === count);
   const receipts = held.map(({ properties }) => properties.headers!['x-receipt'] as string);
