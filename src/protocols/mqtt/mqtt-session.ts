@@ -18,6 +18,7 @@ import type { SessionTerms } from './session-terms.ts';
 import { type AskInternally, SessionQueue } from './subscriptions/session-queue.ts';
 import { SharedSubscriptions } from './subscriptions/shared-subscriptions.ts';
 import { type Subscription, Subscriptions } from './subscriptions/subscriptions.ts';
+import { NOTHING_UNFINISHED } from './subscriptions/unfinished-exchanges.ts';
 import type { Departures } from './wills/departures.ts';
 import type { ForgetWill, Wills } from './wills/wills.ts';
 
@@ -297,7 +298,11 @@ export class MqttSession {
       ? { received: this.publisher.unreleased(), sent: this.deliveries.unfinished() }
       : this.#queue.unfinished;
     // A note that a slow node has stored meanwhile is outdated. A second note, even an empty one, keeps the next connection from using it.
-    if (received.length === 0 && sent.length === 0 && !(this.#hasBegun && this.#queue.hasUnfinished)) return;
+    // An empty note also keeps an earlier connection that still has the queue from deleting it.
+    const needsNote = this.#hasBegun
+      ? this.#queue.hasUnfinished || !this.#queue.isConsumed
+      : this.#queue.unfinished !== NOTHING_UNFINISHED;
+    if (received.length === 0 && sent.length === 0 && !needsNote) return;
     const left = await this.#queue.leave({ received, sent });
     if (left.ok) this.deliveries.settle(ofGroups);
   }

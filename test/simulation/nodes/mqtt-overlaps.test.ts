@@ -155,6 +155,50 @@ it.each(
   expect(received.map(({ payload }) => String(payload))).toEqual(['payment']);
 });
 
+it.each([
+  { stallMs: 1_500, hasAttempt: false },
+  { stallMs: 3_000, hasAttempt: false },
+  { stallMs: 1_100, hasAttempt: true },
+])('a stalled node keeps a session whose next connection has come and gone: %j', async ({ stallMs, hasAttempt }) => {
+  const { world, servers, ending, pay, life } = await endingSession();
+  world.pause(life);
+  world.schedule(0, () => ending.drop(), life);
+  const next = new Till(servers[0]!, 5);
+  await world.until('CONNACK', () => next.all('connack').length > 0);
+  expect(next.all('connack')).toMatchObject([{ sessionPresent: true }]);
+  next.drop();
+  await world.run(stallMs - 1_000);
+  if (hasAttempt) {
+    const attempt = new Till(servers[2]!, 5);
+    await world.run(1_100);
+    attempt.drop();
+  }
+  world.resume(life);
+  await world.run(5_000);
+  await pay('payment');
+  const last = new Till(servers[2]!, 5);
+  await world.run(2_000);
+  expect(last.all('publish').map(({ payload }) => String(payload))).toEqual(['payment']);
+});
+
+it('a connection with the expiry 0 on a stalled node leaves the messages in order', async () => {
+  const { world, servers, ending, life } = await endingSession();
+  ending.send({ cmd: 'publish', topic: 'pay', payload: 'first', qos: 1, messageId: 1 });
+  await world.until('the delivery', () => ending.all('publish').length > 0);
+  world.pause(life);
+  const next = new Till(servers[0]!, 5);
+  await world.until('CONNACK', () => next.all('connack').length > 0);
+  world.resume(life);
+  world.schedule(0, () => ending.drop(), life);
+  const later = Array.from({ length: 10 }, (_, i) => `later ${i}`);
+  for (const [i, payload] of later.entries()) {
+    next.send({ cmd: 'publish', topic: 'pay', payload, qos: 1, messageId: i + 1 });
+    await world.run(30);
+  }
+  await world.run(2_000);
+  expect(next.all('publish').map(({ payload }) => String(payload))).toEqual(['first', ...later]);
+});
+
 it('an outdated note of unfinished exchanges drops no new message', async () => {
   const { cluster, world, connect, first } = await scene(1, 4);
   const client = await cluster.client('node-1');

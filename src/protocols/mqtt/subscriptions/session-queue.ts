@@ -72,6 +72,7 @@ export class SessionQueue {
   #id: ReturnType<BrokerSession['queueId']>;
   #expirySeconds: number | undefined;
   #identity: string | undefined;
+  #isConsumed = false;
 
   constructor(options: SessionQueueOptions, deps: SessionQueueDependencies) {
     this.#options = options;
@@ -86,6 +87,11 @@ export class SessionQueue {
   /** The expiry of the queue. Undefined if it ends with its connection. */
   get expirySeconds(): number | undefined {
     return this.#expirySeconds;
+  }
+
+  /** Whether this connection has got the queue, so that no earlier one has it any more. */
+  get isConsumed(): boolean {
+    return this.#isConsumed;
   }
 
   /** Begins a new session, or finds the subscriptions of an earlier one. Undefined: there was no session. */
@@ -167,6 +173,7 @@ export class SessionQueue {
     for (;;) {
       const consumed = await session.consume(request);
       if (isOver()) return undefined;
+      this.#isConsumed = consumed.ok;
       if (consumed.ok) return this.#dropLateNotes();
       if (consumed.error.code !== 'exclusive-consumer') return consumed.error;
       await wait(RETRY_MS);
@@ -174,15 +181,17 @@ export class SessionQueue {
   }
 
   /**
-   * Ends a persistent session. If this node was too slow to answer, the client's next connection has already continued the session, and
-   * waits for the queue, or has begun another one under its name. The queue then stays.
+   * Ends a persistent session. If this node was too slow to answer, the client's next connection has already continued the session. It
+   * waits for the queue, or has ended and left a note, or has begun another session under the name. The queue then stays.
    */
   async delete(): Promise<void> {
     const { session, wait } = this.#deps;
     const name = this.#name!;
-    await session.cancel(OWN_CONSUMER);
+    // A cancelled consumer would keep its messages, and the next connection would get later ones first.
+    await session.close('dismissed');
     await wait(SUCCESSOR_WAIT_MS);
-    if (session.queueId(name) === this.#id) await session.deleteQueue({ name, ifUnused: true, ifEmpty: false });
+    if (session.queueId(name) !== this.#id || this.hasUnfinished) return;
+    await session.deleteQueue({ name, ifUnused: true, ifEmpty: false });
   }
 
   /** An earlier connection on a slow node may have stored its exchanges after this one began without them. They are outdated now. */
