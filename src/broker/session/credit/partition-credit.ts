@@ -220,7 +220,8 @@ export class PartitionCredit implements PrefetchMember {
   arrived(delivery: HomeDelivery): void {
     const { number } = delivery;
     this.received = number;
-    if (this.consumer.isUnpermitted || this.client?.allows(number) === false) this.#takeBack(number);
+    const { isUnpermitted, isHeldBack } = this.consumer;
+    if (isUnpermitted || isHeldBack || this.client?.allows(number) === false) this.#takeBack(number);
     else if (this.#readAhead?.isActive && !this.isBelowPrefetch) this.#readAhead.park(delivery);
     else this.#send(delivery);
     this.client?.received(this.received);
