@@ -36,7 +36,7 @@ const framework = (name: string, page: string, npmPackages: readonly string[], n
     'a-job-is-done',
     'a-job-that-fails-is-retried-and-keeps-its-reason',
     'jobs-of-a-customer-keep-their-order',
-    'a-job-whose-node-is-killed-is-delivered-again',
+    'a-job-whose-node-is-killed-is-done',
     'a-worker-finishes-its-job-before-it-stops',
   ],
   kills: true,

@@ -39,6 +39,7 @@ const PAGES = {
   celery: {
     // The sample uses Celery's own retries.
     attempts: 4,
+    hasLease: true,
     prefix: 'raised ConnectionError: ',
     files: {
       ...CONNECTION,
@@ -163,13 +164,16 @@ await behaviour('jobs-of-a-customer-keep-their-order', async () => {
   check(`${seen}` === 'begin 21,end 21,begin 22,end 22,begin 23,end 23', `${seen}`);
 });
 
-await behaviour('a-job-whose-node-is-killed-is-delivered-again', async () => {
+await behaviour('a-job-whose-node-is-killed-is-done', async () => {
   await publish(41);
   await has('begin 41');
   console.log('kill 0');
-  await has('end 41', 2);
+  const runs = page.hasLease ? 1 : 2;
+  await has('end 41', runs);
+  // This job of the same customer waits until the first one is acknowledged.
   await publish(42);
   await has('end 42');
+  check(times('begin 41') === runs, `${times('begin 41')} runs`);
 });
 
 await behaviour('a-worker-finishes-its-job-before-it-stops', async () => {

@@ -104,19 +104,15 @@ await runAcceptance('The package for Celery', async () => {
         if (queue !== undefined) void cluster.leaderOf(queue).then(leader => cluster.kill(leader));
       },
     });
-  const installAndTest = async (name: string, python: string, source: string): Promise<Criterion[]> => [
-    await install(name, python, source),
-    await test(name, python, chosen),
-    ...(values.slow
-      ? [
-          await test(name, python, ['returned']),
-          await test(name, python, ['redriven']),
-          await test(name, python, ['workers']),
-          await test(name, python, ['leased.Ends']),
-          await test(name, python, ['leased.Reports', 'leased.Fallbacks']),
-        ]
-      : []),
+  const programs = [
+    ...(chosen.length > 0 ? chosen.map(one => [one]) : [[]]),
+    ...(values.slow ? [['returned'], ['redriven'], ['workers']] : []),
   ];
+  const installAndTest = async (name: string, python: string, source: string): Promise<Criterion[]> => {
+    const criteria = [await install(name, python, source)];
+    for (const tests of programs) criteria.push(await test(name, python, tests));
+    return criteria;
+  };
   try {
     const checks = await Promise.all([
       succeeds('ruff check', [celeryTool('ruff'), 'check', '--no-cache'], { cwd }),

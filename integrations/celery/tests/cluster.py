@@ -94,9 +94,12 @@ class Proxy:
                 one.shutdown(socket.SHUT_RDWR)
         self._hangs.clear()
 
+    def passed(self):
+        return b"".join(self._passed).decode("latin-1")
+
     def receipts(self):
         """The receipts of the deliveries from the queue `celery`."""
-        return re.findall(r"(?s)x-receiptS.{4}([\w.-]+\.celery)", b"".join(self._passed).decode("latin-1"))
+        return re.findall(r"(?s)x-receiptS.{4}([\w.-]+\.celery)", self.passed())
 
     def _accept(self):
         with suppress(OSError):

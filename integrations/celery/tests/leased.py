@@ -1,4 +1,7 @@
-"""A lease never outlives its task, and a worker that cannot have one says so once."""
+"""A lease never outlives its task, and a worker that cannot have one says so once.
+
+The row `celery-leases` of the soak names each class of this file.
+"""
 
 import os
 import signal
@@ -273,7 +276,7 @@ class Reports(LeaseScene):
         until("the question", lambda: self.logged("cannot renew"))
         self.vhost.renew([{"receipt": receipt}])
         http.refuses = False
-        until("the worker's notice", lambda: self.logged("Connection to broker lost"), seconds=ASK_SECONDS - 5)
+        until("renewal", lambda: '"ask": false' in http.passed(), seconds=ASK_SECONDS - 5)
 
     def test_a_chord_goes_on(self):
         self.open()
