@@ -51,11 +51,13 @@ type Warren = (...words: readonly string[]) => Promise<string>;
 
 interface CeleryWorker {
   readonly nodes: readonly string[];
-  /** The checkout whose `warren_celery` it uses; this one by default. */
+  /** The checkout of the previous release, if it uses that `warren_celery`. It has no leases. */
   readonly root?: string;
 }
 
 interface TaskRun {
+  /** Whether its worker has the `warren_celery` of this checkout. */
+  readonly isPresent: boolean;
   readonly order: number;
   readonly retries: number;
   readonly isRedelivered: boolean;
@@ -82,6 +84,7 @@ export class NightShop {
   readonly #cluster: ServerCluster;
   readonly #warren: Warren;
   readonly #pids: number[] = [];
+  readonly #ended: string[] = [];
   #table!: Database;
   #ordering: Promise<void> = Promise.resolve();
   #isOpen = true;
@@ -127,6 +130,7 @@ export class NightShop {
     seconds.sort((a, b) => a - b);
     const criteria = [
       note('committed orders', orders.length),
+      noneOf('workers and receivers that have ended', this.#ended),
       noneOf('orders without an invoice', this.waiting),
       note('from the commit to the webhook, median', `${seconds[seconds.length >> 1]!.toFixed(2)} s`),
       below('from the commit to the webhook, at most', seconds.at(-1)!, INVOICE_SECONDS_MAX, ' s'),
@@ -165,7 +169,7 @@ export class NightShop {
     own(-child.pid!);
     this.#pids.push(child.pid!);
     createInterface({ input: child.stdout! }).on('line', onLine);
-    child.once('exit', (code, how) => this.#isOpen && progress(`${name} has ended with ${code ?? how}`));
+    child.once('exit', (code, how) => this.#ended.push(`${name} with ${code ?? how}`));
   }
 
   async #startWebhook(): Promise<void> {
@@ -185,10 +189,13 @@ export class NightShop {
     copyFileSync(join(import.meta.dirname, 'night-charge.py'), join(directory, 'charge.py'));
     for (const [at, { nodes, root = ROOT }] of workers.entries()) {
       const name = `worker-${at + 1}`;
-      const code = sample('frameworks/celery.md, Worker').replace(
-        /10\.0\.0\.(\d):5672/g,
-        (_, number) => `127.0.0.1:${this.#cluster.node(nodes[number % nodes.length]!).amqp}`,
-      );
+      const isPresent = root === ROOT;
+      const code = sample('frameworks/celery.md, Worker')
+        .replace(', leases=True', argument => (isPresent ? argument : ''))
+        .replace(
+          /10\.0\.0\.(\d):5672/g,
+          (_, number) => `127.0.0.1:${this.#cluster.node(nodes[number % nodes.length]!).amqp}`,
+        );
       const folder = join(directory, name);
       mkdirSync(folder);
       writeFileSync(join(folder, 'shop.py'), code);
@@ -197,7 +204,7 @@ export class NightShop {
       const words = ['/usr/bin/python3', '-m', 'celery', '-A', 'shop', 'worker', '-c', '2', '-n', name];
       this.#start(name, words, environment, line => {
         if (!line.startsWith('run ')) return;
-        const run: TaskRun = { ...JSON.parse(line.slice('run '.length)), atMs: Date.now() };
+        const run: TaskRun = { ...JSON.parse(line.slice('run '.length)), isPresent, atMs: Date.now() };
         getOrCreate(this.#runs, run.order, () => []).push(run);
       });
     }
@@ -239,12 +246,19 @@ export class NightShop {
     const tasks = [...this.#runs.values()].flatMap(runs =>
       runs.flatMap((run, at) => {
         const earlier = runs.slice(0, at).findLast(({ retries }) => retries === run.retries);
-        return earlier === undefined ? [] : [{ ...run, earlierMs: earlier.atMs }];
+        return earlier === undefined ? [] : [{ ...run, earlierMs: earlier.atMs, isPresent: earlier.isPresent }];
       }),
     );
     const calls = [...this.#calls].flatMap(([order, times]) => times.slice(0, -1).map(atMs => ({ order, atMs })));
+    const all = [...this.#runs.values()].flat();
     return [
-      note('repeated tasks', tasks.length),
+      ...[false, true].flatMap(isPresent => {
+        const count = (runs: readonly TaskRun[]) => runs.filter(run => run.isPresent === isPresent).length;
+        return [
+          note(`tasks of the Celery worker of the ${isPresent ? 'present' : 'earlier'} release`, count(all)),
+          note('  of which were repeated', count(tasks)),
+        ];
+      }),
       noneOf(
         'repeated tasks without a fault, or not marked as redelivered',
         tasks.filter(({ isRedelivered, earlierMs }) => !isRedelivered || !isNearFault(earlierMs)),
