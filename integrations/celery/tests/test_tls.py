@@ -12,6 +12,7 @@ from celery import Celery
 
 from warren_celery import WarrenError
 from warren_celery.api import Api
+from warren_celery.renewals import Renewals
 
 CIPHER = "ECDHE-ECDSA-AES128-GCM-SHA256"
 
@@ -21,6 +22,13 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(200)
         self.end_headers()
         self.wfile.write(f"{self.connection.cipher()[0]} {self.connection.getpeercert() is not None}".encode())
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["content-length"]))
+        self.send_response(200)
+        self.send_header("content-type", "application/json")
+        self.end_headers()
+        self.wfile.write(b'{"leased": [{"receipt": "one", "timeout_ms": 0}]}')
 
     def log_message(self, *_):
         pass
@@ -79,3 +87,11 @@ class Tls(unittest.TestCase):
         ):
             with self.assertRaisesRegex(WarrenError, "not trusted"):
                 self.ask(host, **options)
+
+    def test_a_renewal_leaves_a_node_whose_certificate_is_not_trusted(self):
+        app = Celery(broker="amqps://127.0.0.1", set_as_current=False)
+        app.conf.broker_use_ssl = {"ca_certs": self.authority}
+        renewals = Renewals(Api(app, f"https://127.0.0.1,localhost:{self.server.server_port}"))
+        for _ in range(2):
+            self.assertEqual(renewals.post([{"receipt": "one"}]), {"one": 0})
+            renewals.api.change_node()

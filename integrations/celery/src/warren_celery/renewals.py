@@ -45,11 +45,18 @@ class Renewals:
         path = path_of("warren", "leases", self.api.address.vhost)
         # One node can refuse what the others accept, as during an upgrade.
         for _ in self.api.address.nodes:
-            status, answer = self.api.ask("POST", path, {"deliveries": deliveries, "ask": ask})
+            try:
+                status, answer = self.api.ask("POST", path, {"deliveries": deliveries, "ask": ask})
+            except Unavailable:
+                raise
+            except WarrenError as untrusted:
+                refusal = untrusted
+                continue
             if status == 200 and isinstance(answer, dict):
                 return {one["receipt"]: one["timeout_ms"] for one in answer["leased"]}
+            refusal = WarrenError(f"{self.api.address} renews no leases: {reason_of(status, answer)}")
             self.api.change_node()
-        raise WarrenError(f"{self.api.address} renews no leases: {reason_of(status, answer)}")
+        raise refusal
 
     def wake(self) -> None:
         self._wake.set()
