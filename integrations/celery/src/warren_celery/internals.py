@@ -403,6 +403,7 @@ def tend_pool(consumer: Any) -> None:
         pool.handle_result_event(fd)
     hub.fire_timers(max_timers=len(hub.timer))
     pool.maintain_pool()
-    # A process has exited before it read its task.
+    # A process has exited before it read its task, or the timer of an ETA has fired. Such a task gives up its slot.
     if pool.outbound_buffer:
+        consumer.controller.semaphore.clear()
         consumer.pool.flush()
