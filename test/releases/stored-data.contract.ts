@@ -47,6 +47,7 @@ import {
 } from '../harness/nodes/stored-data.ts';
 import { BUNDLED, WITHOUT_JOB_QUEUES, WITHOUT_LEASES } from '../harness/nodes/stored-job-queues.ts';
 import { readersPortOf, WITHOUT_READERS } from '../harness/nodes/stored-readers.ts';
+import { RESTORED, WITHOUT_RESTORES } from '../harness/nodes/stored-restores.ts';
 import { streamPortOf } from '../harness/nodes/stream-ports.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
@@ -540,6 +541,21 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
       state: 'done',
       reason: expect.stringContaining('the result is dropped'),
     });
+    await client.close();
+  });
+
+  if (WITHOUT_RESTORES.includes(release)) return;
+
+  it('have a restored stream, and cancel a job that was revoked while it ran', async () => {
+    const { client, channel } = await open(cluster, 0);
+    await channel.prefetch(1);
+    const first = await new Promise<ConsumeMessage | null>(resolve => {
+      void channel.consume('restored-stream', resolve, { arguments: { 'x-stream-offset': 'first' } });
+    });
+    expect(String(first?.content)).toBe(RESTORED);
+    const path = `${at('warren/messages/:vhost/:id', '/', 'revoked')}?queue=revoked-tasks` as const;
+    const states = async () => (await cluster.ask(client => client.api('GET', path))).states;
+    await expect.poll(states).toMatchObject([{ state: 'cancelled' }]);
     await client.close();
   });
 }
