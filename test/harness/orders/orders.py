@@ -74,7 +74,8 @@ def step(self, *given, expects=None, patience=None):
     """Calls the bank, and tells it when the attempt has run to its end."""
     assert expects is None or given == (VALUES[expects],), "the step has got another value"
     with socket.create_connection(("127.0.0.1", SETUP["bank"])) as bank:
-        bank.sendall(f"{self.request.id}#{self.request.mark} {SETUP['name']}\n".encode())
+        # A task that no Celery has published has no mark.
+        bank.sendall(f"{self.request.id}#{self.request.get('mark', '')} {SETUP['name']}\n".encode())
         answer = json.loads(bank.makefile().readline())
         if answer["kind"] == "retry":
             raise self.retry(
