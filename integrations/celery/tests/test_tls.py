@@ -11,7 +11,7 @@ from pathlib import Path
 from celery import Celery
 
 from warren_celery import WarrenError
-from warren_celery.api import Api
+from warren_celery.api import Api, Unavailable
 from warren_celery.renewals import Renewals
 
 CIPHER = "ECDHE-ECDSA-AES128-GCM-SHA256"
@@ -95,3 +95,9 @@ class Tls(unittest.TestCase):
         for _ in range(2):
             self.assertEqual(renewals.post([{"receipt": "one"}]), {"one": 0})
             renewals.api.change_node()
+
+    def test_a_certificate_that_is_not_trusted_refuses_no_lease(self):
+        """The other nodes may be down, and keep the lease until they are back."""
+        app = Celery(broker="amqps://127.0.0.1", set_as_current=False)
+        with self.assertRaisesRegex(Unavailable, "not trusted"):
+            Renewals(Api(app, f"https://localhost:{self.server.server_port}")).post([{"receipt": "one"}])

@@ -50,7 +50,7 @@ class Renewals:
             except Unavailable:
                 raise
             except WarrenError as untrusted:
-                refusal = untrusted
+                refusal: WarrenError = Unavailable(str(untrusted))
                 continue
             if status == 200 and isinstance(answer, dict):
                 return {one["receipt"]: one["timeout_ms"] for one in answer["leased"]}
