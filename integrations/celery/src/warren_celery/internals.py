@@ -407,3 +407,6 @@ def tend_pool(consumer: Any) -> None:
     if pool.outbound_buffer:
         consumer.controller.semaphore.clear()
         consumer.pool.flush()
+        sent = {job.correlation_id for job in pool._cache.values()}
+        for request in [one for one in state.reserved_requests if one.id not in sent]:
+            forget(request)
