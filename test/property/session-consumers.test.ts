@@ -194,4 +194,4 @@ it('each message is processed once, whatever limits, partitions and consumers a 
     }),
     { numRuns: runs(RUNS) },
   );
-}, 600_000);
+});

@@ -16,4 +16,4 @@ it('keeps its promises under random schedules of faults', async () => {
   expect(reports.reduce((sum, { moved }) => sum + moved, 0)).toBeGreaterThan(RUNS);
   // A run takes half a minute, so only the soak checks that a seed gives the same run again.
   if (RUNS > 1) expect(await runSchedule(1)).toEqual(reports[0]);
-}, 1_200_000);
+});

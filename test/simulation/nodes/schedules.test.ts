@@ -97,7 +97,7 @@ it('each run comes once and none is missing, however often the node is lost that
     expect([name, seconds]).toEqual([name, expected]);
     expect(seconds.length).toBeGreaterThan(KILLS);
   }
-}, 120_000);
+});
 
 /** Sets each node's wall clock forward by this time. */
 function setClocks(cluster: ShellCluster, aheadMs: number, names = cluster.names): void {
@@ -125,7 +125,7 @@ it('makes up for as many runs of an hour without any node as each schedule says'
   const runs = await runsOf(cluster);
   const due = [1, 2, 3, 4, 5, 6].map(number => beganS + number * 600);
   expect(Object.fromEntries(runs)).toEqual({ last: due.slice(-1), all: due });
-}, 120_000);
+});
 
 it('publishes each run once while clocks jump', async () => {
   const cluster = await ShellCluster.formed({ seed: 7 });
@@ -151,7 +151,7 @@ it('publishes each run once while clocks jump', async () => {
   expect(together).toEqual(Array.from(together, (_, i) => beganS + 5 * (alone.length + i + 1)));
   expect(together.length).toBeGreaterThan(HOUR_MS / 5_000);
   expect(together.length).toBeLessThan((HOUR_MS + 120_000) / 5_000);
-}, 120_000);
+});
 
 it('runs a daily job once on the days on which the clocks change', async () => {
   const cluster = await ShellCluster.formed({ seed: 8 });
@@ -174,7 +174,7 @@ it('runs a daily job once on the days on which the clocks change', async () => {
   for (const time of ['2026-10-25T00:30:00Z', '2026-10-25T01:30:00Z', '2026-10-26T01:30:00Z']) await goTo(time);
   const runs = (await runsOf(cluster)).get('daily')!.map(second => new Date(second * 1_000).toISOString().slice(0, 16));
   expect(runs).toEqual(['2026-03-29T01:00', '2026-03-30T00:30', '2026-10-25T00:30', '2026-10-26T01:30']);
-}, 120_000);
+});
 
 async function getOne(client: Awaited<ReturnType<ShellCluster['client']>>) {
   const request = { queue: 'jobs', autoAck: true, consumer: 99 };

@@ -40,4 +40,4 @@ it('services that share a delay queue get their messages, however many are there
   await world.run(30_000);
   expect(await client.count('gone')).toBe(FOR_GONE);
   expect(await client.count('alive')).toBe(300);
-}, 120_000);
+});

@@ -243,5 +243,5 @@ describe('a cluster that was recovered from one disk', () => {
       await world.until(`they have ended, seed ${seed}`, () => lost.every(name => cluster.node(name).life.isOver));
       await published.expectAll(left);
     }
-  }, 120_000);
+  });
 });

@@ -175,44 +175,40 @@ class Run {
   }
 }
 
-it.each(seeds(5))(
-  'skips no message by its time, and delivers or expires none early (seed %i)',
-  async seed => {
-    const cluster = await ShellCluster.formed({ seed });
-    const { world, random } = cluster;
-    const run = new Run(cluster);
-    await run.declare();
-    const faults = FAULTS.map(fault => ({ fault, place: random.next() })).sort((a, b) => a.place - b.place);
+it.each(seeds(5))('skips no message by its time, and delivers or expires none early (seed %i)', async seed => {
+  const cluster = await ShellCluster.formed({ seed });
+  const { world, random } = cluster;
+  const run = new Run(cluster);
+  await run.declare();
+  const faults = FAULTS.map(fault => ({ fault, place: random.next() })).sort((a, b) => a.place - b.place);
+  await run.work();
+  for (const fault of ['step', ...faults.map(one => one.fault)] as const) {
+    await run.suffer(fault);
     await run.work();
-    for (const fault of ['step', ...faults.map(one => one.fault)] as const) {
-      await run.suffer(fault);
-      await run.work();
-    }
-    await world.until('all messages have come', () => run.lateMs.size === run.expected);
-    expect([...run.lateMs].filter(([, ms]) => ms < 0)).toEqual([]);
-    const soon = [...run.lateMs].flatMap(([body, ms]) => (body.startsWith('soon') ? ms : [])).sort((a, b) => a - b);
-    expect(soon[soon.length >> 1]).toBeLessThanOrEqual(LATE_MS);
+  }
+  await world.until('all messages have come', () => run.lateMs.size === run.expected);
+  expect([...run.lateMs].filter(([, ms]) => ms < 0)).toEqual([]);
+  const soon = [...run.lateMs].flatMap(([body, ms]) => (body.startsWith('soon') ? ms : [])).sort((a, b) => a - b);
+  expect(soon[soon.length >> 1]).toBeLessThanOrEqual(LATE_MS);
 
-    expect(run.lagMs).toBeGreaterThan(900);
-    await world.answer(
-      'the deletion',
-      run.client.session.deleteQueue({ name: 'unused', ifUnused: false, ifEmpty: false }),
-    );
-    await world.run(2_000);
-    expect(run.lagMs).toBeLessThan(LATE_MS);
-    await run.work();
-    for (const [offset, { sentMs, confirmedMs }] of run.logged.entries()) {
-      const [first, end] = await run.range([sentMs, confirmedMs]);
-      for (const start of [first!, await run.firstSince(Math.floor(sentMs), offset + 1)]) {
-        expect(start).toBeLessThanOrEqual(offset);
-        expect(run.logged[start]!.confirmedMs).toBeGreaterThan(sentMs - WIDER_MS);
-      }
-      expect(end).toBeGreaterThan(offset);
-      expect(run.logged[end! - 1]!.sentMs).toBeLessThan(confirmedMs + WIDER_MS);
+  expect(run.lagMs).toBeGreaterThan(900);
+  await world.answer(
+    'the deletion',
+    run.client.session.deleteQueue({ name: 'unused', ifUnused: false, ifEmpty: false }),
+  );
+  await world.run(2_000);
+  expect(run.lagMs).toBeLessThan(LATE_MS);
+  await run.work();
+  for (const [offset, { sentMs, confirmedMs }] of run.logged.entries()) {
+    const [first, end] = await run.range([sentMs, confirmedMs]);
+    for (const start of [first!, await run.firstSince(Math.floor(sentMs), offset + 1)]) {
+      expect(start).toBeLessThanOrEqual(offset);
+      expect(run.logged[start]!.confirmedMs).toBeGreaterThan(sentMs - WIDER_MS);
     }
-  },
-  120_000,
-);
+    expect(end).toBeGreaterThan(offset);
+    expect(run.logged[end! - 1]!.sentMs).toBeLessThan(confirmedMs + WIDER_MS);
+  }
+});
 
 it('shows times of day for delayed messages of an exchange, and of a queue that has moved', async () => {
   const cluster = await ShellCluster.formed();

@@ -10,7 +10,6 @@ import { simulate } from './simulate.ts';
 
 const FIRST = 7_000;
 const RUNS = upTo(6);
-const HOOK_MS_MAX = 180_000;
 
 /** Another day, and time that passes at another pace. */
 const LATER = `
@@ -28,7 +27,7 @@ describe('a run is a function of its number', () => {
     folder = mkdtempSync(join(tmpdir(), 'warren-determinism-'));
     program = await bundle('test/standalone/simulate.ts', folder);
     for (let i = 0; i < RUNS; i++) hashes.push((await simulate(runOf(FIRST + i))).traceHash);
-  }, HOOK_MS_MAX);
+  });
   afterAll(() => rmSync(folder, { recursive: true }));
 
   it('has the same trace a second time, in another order', async () => {
