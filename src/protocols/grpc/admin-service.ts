@@ -19,7 +19,7 @@ import type { CallerLogin, IncomingCall } from './login.ts';
 import type { AdminCalls, Ended, Run, StreamRun } from './released/call.ts';
 import { CALLS, CONVERSATIONS, STREAMS } from './released/calls.ts';
 import { getStatus, type StatusSource } from './released/status-call.ts';
-import { type CallError, callError, RefusedCall, toServiceError } from './status.ts';
+import { type CallError, callError, RefusedCall, statusText, toServiceError } from './status.ts';
 
 export const adminServiceDefinition: ServiceDefinition = Object.fromEntries(
   Object.entries(AdminService.method).map(([name, method]) => [name, grpcMethod(method)]),
@@ -53,12 +53,14 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
   const implementation: UntypedServiceImplementation = {
     getStatus: (call: IncomingCall, callback: Callback) => {
       const asked = deps.login.authenticate(call).then(identity => getStatus(deps.status, deps.management, identity));
-      asked.then(answerTo(callback), (error: Error) => callback({ code: status.INTERNAL, details: error.message }));
+      asked.then(answerTo(callback), (error: Error) =>
+        callback({ code: status.INTERNAL, details: statusText(error.message) }),
+      );
     },
   };
   const internalError = (name: string, err: Error): object => {
     deps.logger.error({ err, call: name }, 'an administrative request failed');
-    return { code: status.INTERNAL, details: err.message };
+    return { code: status.INTERNAL, details: statusText(err.message) };
   };
   for (const [name, { tags, run }] of Object.entries(CALLS) as [string, AdminCalls<Run>][]) {
     const answer = async (call: IncomingCall & { readonly request: never }): Promise<Ended> => {

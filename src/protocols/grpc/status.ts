@@ -60,13 +60,18 @@ function withinTrailers(error: CallError): CallError {
     if (short !== value) text = text.replaceAll(value, () => short);
     return [name, short];
   });
-  return { ...error, text: shortened(text, TEXT_BYTES_MAX), facts: Object.fromEntries(facts) };
+  return { ...error, text: statusText(text), facts: Object.fromEntries(facts) };
 }
 
-/** Keeps the beginning and the end, which both may say what is wrong. */
+export const statusText = (text: string): string => shortened(text, TEXT_BYTES_MAX);
+
+/**
+ * Keeps the beginning and the end, which both may say what is wrong.
+ * The conversion to UTF-8 replaces lone surrogates, with which grpc-js would throw, and never end the call.
+ */
 function shortened(text: string, bytesMax: number): string {
-  if (Buffer.byteLength(text) <= bytesMax) return text;
   const bytes = Buffer.from(text);
+  if (bytes.length <= bytesMax) return bytes.toString();
   return `${bytes.subarray(0, bytesMax / 2)}...${bytes.subarray(-bytesMax / 2)}`;
 }
 

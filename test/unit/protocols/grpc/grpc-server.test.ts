@@ -123,3 +123,9 @@ describe('the server', () => {
     }
   });
 });
+
+it('replaces a lone surrogate in the text of an error, which grpc-js cannot send', () => {
+  expect(toServiceError(invalidArgument("'é\ud800' is no cron expression")).details).toBe(
+    "'é\ufffd' is no cron expression",
+  );
+});
