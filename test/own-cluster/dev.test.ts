@@ -33,7 +33,7 @@ it('shows addresses and warnings, keeps the log in a file, and names the remedy 
   const first = dev(usual);
   await eventually('the summary', () => first.output().includes('Press Ctrl-C to stop.'));
   expect(first.output()).toMatch(/^\nWarren is running: one node at localhost, data in /);
-  expect(readFileSync(join(directory, 'a/warren-0.log'), 'utf8')).toContain('ready');
+  await expect.poll(() => readFileSync(join(directory, 'a/warren-0.log'), 'utf8')).toContain('ready');
 
   const second = dev(['--nodes', '1', '--port-offset', offset, '--dir', join(directory, 'b')]);
   expect(await ended(second.child)).toBe(1);
