@@ -20,14 +20,22 @@ const WORKER = 1;
 const idOf = (number: number): Digest => [number * 65_537, number, 1];
 
 const enqueue =
-  (number: number, isReplayed = false): Write =>
+  (number: number, isReplayed = false, priority = 0): Write =>
   out =>
-    writeEnqueue(out, [QUEUE], { ...message('job'), isReplayed, ids: [{ header: TRACKED_ID, digest: idOf(number) }] });
+    writeEnqueue(out, [QUEUE], {
+      ...message('job'),
+      isReplayed,
+      priority,
+      ids: [{ header: TRACKED_ID, digest: idOf(number) }],
+    });
 
 /** A queue with a history, and a worker that gets all messages at once. Each step takes time. */
-function queueWithHistory() {
+function queueWithHistory(maxPriority?: number) {
   const driver = new ShardDriver();
-  driver.run(ALICE, declare(QUEUE, { track: { ms: HOUR_MS, idsMax: 100_000 }, history: { maxAgeMs: 24 * HOUR_MS } }));
+  driver.run(
+    ALICE,
+    declare(QUEUE, { track: { ms: HOUR_MS, idsMax: 100_000 }, history: { maxAgeMs: 24 * HOUR_MS }, maxPriority }),
+  );
   driver.run(ALICE, consume(WORKER, { worker: 'pay-2' }));
   const run = (...writes: Write[]): void => {
     driver.waitedMs += 10;
@@ -85,6 +93,19 @@ describe('messages of a history with the same id', () => {
     run(enqueue(1));
     reject(4);
     expect(states(3).at(-1)).toBe('rejected');
+  });
+
+  it('give the state of the same one of several running replays after a restart', () => {
+    const { driver, run, ack } = queueWithHistory(2);
+    run(enqueue(2));
+    for (const priority of [1, 2, 0]) run(enqueue(1, true, priority));
+    run(enqueue(1));
+    ack(5);
+    const past = () => driver.machine.browser.pastStatuses(QUEUE).of(idOf(1), 1);
+    const before = past();
+    expect(before?.status.state).toBe('running');
+    driver.restore();
+    expect(past()).toEqual(before);
   });
 
   it('have no state if their own end is forgotten', () => {
