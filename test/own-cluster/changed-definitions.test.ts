@@ -214,7 +214,9 @@ it('tries a binding of the first import again, and reports one that has gone wit
     code: 0,
   });
   expect(await bound()).toHaveLength(2);
-  expect([await names('users'), await problems()]).toEqual([['guest'], []]);
+  expect(await names('users')).toEqual(['guest']);
+  // The list of problems is cached for up to 5 seconds.
+  await eventually('the problem to end', async () => (await problems()).length === 0);
 });
 
 it('starts new work, keeps paused work paused, and does not replace work by an invalid entry', async () => {
