@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { unescape as percentDecoded } from 'node:querystring';
 import type { BindingRow } from '../../../admin/lists/topology-rows.ts';
 import { tableKey } from '../../../broker/records/field-table-codec.ts';
+import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
 import type { FieldTable } from '../../../message/field-table.ts';
 import { tableJson } from '../requests/json.ts';
 
@@ -32,11 +32,21 @@ export function propertiesKey({ routingKey, arguments: table }: BindingRow): str
 const hashOf = (table: FieldTable): string =>
   table.size === 0 ? '' : createHash('sha256').update(tableKey(table)).digest('base64url').slice(0, HASH_LENGTH);
 
+/** One character for each byte of a text. An AMQP client can bind with a key that is not UTF-8. */
+const bytesOf = (text: string): string => Buffer.from(utf8Encode(text)).toString('latin1');
+
 /** Encodes a text like web forms, and also encodes the tilde. */
 const formQuoted = (text: string): string =>
-  encodeURIComponent(text)
-    .replace(/[!'()*~]/g, character => `%${character.charCodeAt(0).toString(16).toUpperCase()}`)
-    .replaceAll('%20', '+');
+  bytesOf(text).replace(/[^\w.-]/g, byte =>
+    byte === ' ' ? '+' : `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`,
+  );
+
+function formUnquoted(quoted: string): string {
+  const bytes = bytesOf(quoted)
+    .replaceAll('+', ' ')
+    .replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
+  return utf8Decode(Buffer.from(bytes, 'latin1'));
+}
 
 /**
  * Returns the binding with this `key` in the path. Some tools do not encode all characters of the routing key, so the decoded keys are
@@ -45,6 +55,6 @@ const formQuoted = (text: string): string =>
 export function bindingNamed(rows: readonly BindingRow[], key: string): BindingRow | undefined {
   const [quoted = '', hash = '', ...more] = key.split('~');
   if (more.length > 0) return undefined;
-  const routingKey = percentDecoded(quoted.replaceAll('+', ' '));
+  const routingKey = formUnquoted(quoted);
   return rows.find(row => row.routingKey === routingKey && hashOf(row.arguments) === hash);
 }

@@ -23,6 +23,10 @@ const ROWS = [
   row('', LONG),
   row('a b'),
   row('a+b'),
+  row('a\tb'),
+  row('caf\udce9'),
+  row('caf\udce8'),
+  row('caf\ufffd'),
   row('ü'),
   row('100%~'),
 ];
@@ -40,4 +44,9 @@ it('a key may be written with fewer characters encoded', () => {
   expect(bindingNamed(ROWS, '100%%7E')).toBe(ROWS.at(-1));
   expect(bindingNamed(ROWS, 'ü')).toBe(ROWS.at(-2));
   expect(bindingNamed(ROWS, 'a~b~c')).toBeUndefined();
+});
+
+it('a key is encoded byte by byte, also if it is not UTF-8', () => {
+  const keys = ['caf\udce9', 'café', "a b\t_-.!'()*~#/"].map(key => propertiesKey(row(key)));
+  expect(keys).toEqual(['caf%E9', 'caf%C3%A9', 'a+b%09_-.%21%27%28%29%2A%7E%23%2F']);
 });
