@@ -3,11 +3,12 @@
 import socket
 import unittest
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 from amqp import Message
 
-from warren_celery.deliveries import OUTCOME_BYTES_MAX, SETTLED_BYTES_MAX, Lease, Link
+from warren_celery.api import Unavailable, WarrenError
+from warren_celery.deliveries import OUTCOME_BYTES_MAX, REFUSED_SECONDS, SETTLED_BYTES_MAX, Lease, Link
 
 # A node refuses a renewal with more.
 DELIVERIES_MAX = 10_000
@@ -51,6 +52,14 @@ class Renewals(unittest.TestCase):
             self.lease.release(one)
         released = {"receipt": waiting[-1].receipt, "outcome": "release"}
         self.assertEqual(self.renew(), [[released, {"receipt": "running-0"}]])
+
+    def test_an_outage_between_two_refusals_does_not_end_a_lease(self):
+        [running] = self.open(1)
+        self.link.lose()
+        for step, error in enumerate([WarrenError, Unavailable, WarrenError], 1):
+            with patch("time.monotonic", return_value=step * REFUSED_SECONDS), self.assertRaises(error):
+                self.lease.renew(Mock(side_effect=error("no")), self.link.lost_at)
+        self.assertTrue(self.lease.is_open(running))
 
     def test_a_connected_worker_keeps_only_its_latest_results(self):
         deliveries = self.open(100)

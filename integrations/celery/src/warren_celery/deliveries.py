@@ -217,6 +217,7 @@ class Lease:
         try:
             leased = post(entries)
         except Unavailable:
+            self._refused_at = None
             raise
         except WarrenError:
             self._refused_at = self._refused_at or time.monotonic()
