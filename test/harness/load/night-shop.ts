@@ -251,6 +251,9 @@ export class NightShop {
     );
     const calls = [...this.#calls].flatMap(([order, times]) => times.slice(0, -1).map(atMs => ({ order, atMs })));
     const all = [...this.#runs.values()].flat();
+    // The present worker has no leases before its first connection after the upgrade. The time tells whether that is the cause.
+    for (const { order, earlierMs } of tasks.filter(({ isPresent }) => isPresent))
+      progress(`the task of order ${order} ran again after its run at ${new Date(earlierMs).toISOString()}`);
     return [
       ...[false, true].flatMap(isPresent => {
         const count = (runs: readonly TaskRun[]) => runs.filter(run => run.isPresent === isPresent).length;
