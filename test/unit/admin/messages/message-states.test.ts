@@ -75,3 +75,23 @@ it('a question does not wait for a queue that loses its leader meanwhile', async
   await gateway.settle();
   expect(asked.answer).toMatchObject({ found: ['waiting'], silent: ['replies'] });
 });
+
+it('a revocation marks no queue only because the search cannot rule it out', async () => {
+  for (const name of ['expected', 'other']) await client.declare(name, TRACKED);
+  const queues = gateway.topology.shownQueues('/');
+  const marksIn = ({ name }: { name: string }): boolean => name === 'expected';
+  const revocation = { number: 1, isRevoked: true, isSpared: false, freesIdIn: () => false, marksIn };
+  await gateway.answer(messageStates(gateway, queues, 'job', revocation));
+  for (const [i, { name }] of queues.entries()) {
+    const job = plainPublish(name, 'x', { sequence: 2 + i });
+    client.session.publish({ ...job, properties: encodeProperties({ messageId: 'job' }) });
+  }
+  await gateway.settle();
+  const states = await gateway.answer(messageStates(gateway, queues, 'job', false));
+  expect(states.ok && Object.fromEntries(states.value.found.map(({ queue, state }) => [queue, state]))).toEqual({
+    jobs: 'cancelled',
+    expected: 'cancelled',
+    other: 'waiting',
+    replies: 'waiting',
+  });
+});
