@@ -281,3 +281,12 @@ it('shows on the overview how many messages wait for a retry, and in which queue
   await rowOf(page, 'Queues', 'calls').getByText('1 delayed').waitFor();
   expect(await page.getByRole('table', { name: 'Queues' }).getByRole('row').count()).toBe(2);
 });
+
+it('lists a queue whose name is not UTF-8', async () => {
+  const queues = [{ vhost: '/', name: 'caf\udce9', durable: true, auto_delete: false, arguments: {} }];
+  expect((await test.http.ask('POST', '/api/definitions', { queues })).status).toBeLessThan(300);
+  const page = await test.open('/queues');
+  await page.getByRole('link', { name: /^caf.$/ }).waitFor();
+  await rowOf(page, 'Queues', 'invoices').waitFor();
+  await page.close();
+});

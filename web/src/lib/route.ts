@@ -16,6 +16,9 @@ function decoded(part: string): string {
   }
 }
 
+/** A name that is not UTF-8 has lone surrogates, for which `encodeURIComponent` throws. */
+const encoded = (part: string): string => encodeURIComponent(part.replace(/\p{Surrogate}/gu, '\ufffd'));
+
 function routeOf(hash: string): Route {
   const [path = '', query = ''] = hash.replace(/^#?\/?/, '').split(/\?(.*)/s);
   return {
@@ -36,7 +39,7 @@ export function href(path: readonly string[], query: Query = {}): string {
   const { vhost = routeOf(location.hash).query.vhost, ...others } = query;
   const given = Object.entries({ vhost, ...others });
   const text = new URLSearchParams(given.filter((entry): entry is [string, string] => !!entry[1])).toString();
-  return `#/${path.map(encodeURIComponent).join('/')}${text === '' ? '' : `?${text}`}`;
+  return `#/${path.map(encoded).join('/')}${text === '' ? '' : `?${text}`}`;
 }
 
 export const go = (path: readonly string[], query?: Query): void => {
