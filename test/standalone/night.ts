@@ -55,6 +55,8 @@ const SMALL_BODY_CACHE = {
   find: 'bodyCacheBytesMax: 4 * 1024 * 1024',
   replace: 'bodyCacheBytesMax: 512 * 1024',
 };
+/** With Node.js 24, V8's young generation grows to 128 MiB, and its pages become resident in steps. That would look like a leak, too. */
+const SMALL_YOUNG_GENERATION = '--max-semi-space-size=16';
 
 /** The MiB by which a node may grow while the shop takes this number of orders. */
 function allowedGrowth(orders: number): Sizes {
@@ -250,7 +252,10 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
   const cluster = await ServerCluster.start({
     nodesMax: 4,
     program: name => programs.get(name) ?? earlier,
-    environment: memory.environment,
+    environment: {
+      ...memory.environment,
+      NODE_OPTIONS: `${memory.environment.NODE_OPTIONS} ${SMALL_YOUNG_GENERATION}`,
+    },
     // Celery's result backend finds the HTTP API by the port of AMQP.
     configuration: ({ management }) =>
       [`  managementPort: ${management}`, ...CLOSED_PORTS, 'push: { hosts: [127.0.0.1] }'].join('\n'),
