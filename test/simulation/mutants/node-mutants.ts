@@ -15,11 +15,12 @@ export const NODE_MUTANTS: readonly Mutant[] = [
     breaks: 'a replica ignores entries whose senders know more of the topology than it does itself (R21)',
     file: 'src/cluster/node-session/replicas.ts',
     find: 'if (loaded) store.journal.checkpointed(group, loaded.index);',
+    // Byte 43 begins the lower 32 bits of the first batch's topology index (`entry-codec.ts`).
     replace: `if (loaded) store.journal.checkpointed(group, loaded.index);
     const apply = machine.apply.bind(machine);
     const known = () => this.metadata.machine.applied;
     machine.apply = (meta, payload) => {
-      const isAhead = payload.length > 43 && new DataView(payload.buffer, payload.byteOffset).getUint32(35) > known();
+      const isAhead = payload.length > 51 && new DataView(payload.buffer, payload.byteOffset).getUint32(43) > known();
       return apply(meta, isAhead ? new Uint8Array(0) : payload);
     };`,
     runsMax: 12,
