@@ -164,6 +164,15 @@ async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Pr
   tell(`backup through ${name} is ${outcome} after ${Date.now() - startMs} ms: ${text.trim().split('\n').at(-1)}`);
 }
 
+/**
+ * The first backup of a backlog that a node leads costs it memory once, for compiled code and for pages that the allocator keeps. So the
+ * lasting node serves a backup during each fault of the round before those whose sizes are compared.
+ */
+function backupNodeIn(minute: number): string | undefined {
+  const drawn = minute % BACKUP_EVERY_MINUTES === 0 ? pick(PRIMARY) : undefined;
+  return minute <= MINUTES / 2 && minute > MINUTES / 2 - round.length ? lasting : drawn;
+}
+
 /** Follows docs/operate/upgrade.md. */
 async function upgrade(cluster: ServerCluster, shop: NightShop, program: string): Promise<void> {
   programs.set('command', program);
@@ -201,7 +210,8 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
   const orders: number[] = [];
   const startMs = Date.now();
   for (let minute = 1, known: string[] = []; minute <= MINUTES; minute++) {
-    const backup = minute % BACKUP_EVERY_MINUTES === 0 ? backUp(cluster, shop, pick(PRIMARY)) : undefined;
+    const through = backupNodeIn(minute);
+    const backup = through === undefined ? undefined : backUp(cluster, shop, through);
     await delay(random.integer(300, 1_000));
     await inflict(cluster, round[(minute - 1) % round.length]!);
     await backup;
@@ -255,6 +265,8 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
     environment: {
       ...memory.environment,
       NODE_OPTIONS: `${memory.environment.NODE_OPTIONS} ${SMALL_YOUNG_GENERATION}`,
+      // After a start or a backup, V8 keeps up to 35 MiB of empty pages for a time that varies.
+      COLLECTED_PAGES: '1',
     },
     // Celery's result backend finds the HTTP API by the port of AMQP.
     configuration: ({ management }) =>
