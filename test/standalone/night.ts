@@ -267,6 +267,8 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
       NODE_OPTIONS: `${memory.environment.NODE_OPTIONS} ${SMALL_YOUNG_GENERATION}`,
       // After a start or a backup, V8 keeps up to 35 MiB of empty pages for a time that varies.
       COLLECTED_PAGES: '1',
+      // A start reads the journal into buffers of 1 MiB. Without a fixed threshold, glibc keeps a varying share of their pages (mallopt(3)).
+      MALLOC_MMAP_THRESHOLD_: String(128 * 1024),
     },
     // Celery's result backend finds the HTTP API by the port of AMQP.
     configuration: ({ management }) =>
