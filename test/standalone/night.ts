@@ -20,7 +20,8 @@ import { delay, eventually } from '../harness/waiting.ts';
 /**
  * Three nodes and a standby run the shop of `night-shop.ts`. They are upgraded from the previous release, and then get a stall, a kill or a
  * restart in each minute, and a backup just before every third fault. The faults come in the same order every ten minutes, so that the sizes
- * of the nodes can be compared. One node is only stalled: a leak in a process shows there. Growth is judged from 60 minutes on.
+ * of the nodes can be compared. One node is only stalled: a leak in a process shows there. It also serves a backup in each of the ten
+ * minutes before half-time. Growth is judged from 60 minutes on.
  * They also have the job queue of `night-receipts.ts`. Half of all workers stay with the previous release.
  * Nothing else may fill the disk of the temporary folder meanwhile, or `warren status` warns of it.
  *
@@ -166,7 +167,7 @@ async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Pr
 
 /**
  * The first backup of a backlog that a node leads costs it memory once, for compiled code and for pages that the allocator keeps. So the
- * lasting node serves a backup during each fault of the round before those whose sizes are compared.
+ * lasting node serves a backup during each fault of the round before half-time. In an hour, the compared rounds come later.
  */
 function backupNodeIn(minute: number): string | undefined {
   const drawn = minute % BACKUP_EVERY_MINUTES === 0 ? pick(PRIMARY) : undefined;
@@ -265,6 +266,7 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
     environment: {
       ...memory.environment,
       NODE_OPTIONS: `${memory.environment.NODE_OPTIONS} ${SMALL_YOUNG_GENERATION}`,
+      // With these two settings, the resident size shows leaks, but not the fragmentation of V8's heap or of large blocks.
       // After a start or a backup, V8 keeps up to 35 MiB of empty pages for a time that varies.
       COLLECTED_PAGES: '1',
       // A start reads the journal into buffers of 1 MiB. Without a fixed threshold, glibc keeps a varying share of their pages (mallopt(3)).

@@ -1,6 +1,6 @@
 // Preloaded into a node (NODE_OPTIONS=--require): on SIGUSR2 it collects all garbage and writes what it still holds to a
 // file named after its process in COLLECTED_FOLDER. With a folder in COLLECTED_SNAPSHOTS a heap snapshot goes there, too.
-// With COLLECTED_PAGES set, V8 also returns its empty pages to the system.
+// With COLLECTED_PAGES set, V8 also returns its empty pages to the system; that of Node.js 20 does not.
 const { renameSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const v8 = require('node:v8');
@@ -16,8 +16,8 @@ if (folder !== undefined && isMainThread && process.argv.includes('server')) {
     // What the first run finalizes is garbage for the second.
     collect();
     setImmediate(() => {
+      collect();
       if (process.env.COLLECTED_PAGES) collect({ type: 'major', flavor: 'last-resort' });
-      else collect();
       const { heapUsed, arrayBuffers, rss } = process.memoryUsage();
       const file = join(folder, `${process.pid}.json`);
       writeFileSync(`${file}.new`, JSON.stringify({ heapUsed, arrayBuffers, rss }));
