@@ -4,7 +4,7 @@ import { type Criterion, fact, none, note, progress } from '../load/acceptance.t
 import { checkHistory } from '../load/history-checker.ts';
 import { LoadedQueue } from '../load/loaded-queue.ts';
 import type { ServerCluster } from '../nodes/warren-cluster.ts';
-import { eventually, nowMs } from '../waiting.ts';
+import { delay, eventually, nowMs } from '../waiting.ts';
 import type { Fault, PlainWorld } from './faults.ts';
 import type { OnceReport } from './once-queue.ts';
 import type { Episode } from './page.ts';
@@ -12,6 +12,7 @@ import { isNoticed } from './tampered-history.ts';
 
 export const NODES = ['warren-0', 'warren-1', 'warren-2'];
 export const HEALTHY_MAX_MS = 180_000;
+const PROBE_MAX_MS = 15_000;
 /** A stopped or isolated node closes its clients' connections, and loses what they settled, only when it goes on. */
 const CHECK = { noticeMs: 25_000, fenceMs: 40_000, settleMs: 35_000 };
 
@@ -55,7 +56,8 @@ export async function runFault<World extends PlainWorld>(
     `the cluster to be healthy after ${name} of ${node}`,
     async () => {
       for (const dead of cluster.nodes.filter(({ running }) => !running)) revive(world, name, dead.name, deaths);
-      await cluster.allServing();
+      // A node that wakes without its lease resets its connections, and amqplib's `close` then never ends.
+      if (await Promise.race([cluster.allServing(), delay(PROBE_MAX_MS, true, { ref: false })])) return false;
       const status = await cluster.status();
       return loads.every(load => load.isHealthy(status));
     },
