@@ -10,7 +10,7 @@ import { NEWEST_VERSION } from '../../src/lib/versions.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { NightReceipts } from '../harness/load/night-receipts.ts';
 import { CELERY_PACKAGE, NightShop } from '../harness/load/night-shop.ts';
-import { buildCommit, makeBuild, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
+import { type BuildPatch, buildCommit, makeBuild, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { HeldMemory } from '../harness/process/held-memory.ts';
@@ -50,12 +50,15 @@ const CUT_OFF_MS = 7_000;
 /** Work that was in flight this long before a fault, or after its end, may be repeated. */
 const NEAR_FAULT_MS = 5_000;
 const MIB = 1024 * 1024;
-/** A backup fills this cache of a shard when a node first leads it. At its real size, that would look like a leak, or hide one. */
-const SMALL_BODY_CACHE = {
-  file: 'node/config/limits.ts',
-  find: 'bodyCacheBytesMax: 4 * 1024 * 1024',
-  replace: 'bodyCacheBytesMax: 512 * 1024',
-};
+/** These caches fill in steps, up to their limits. At their real sizes, that would look like a leak, or hide one. */
+const SMALL_CACHES: readonly BuildPatch[] = [
+  // A backup fills that of a shard when a node first leads it.
+  { file: 'node/config/limits.ts', find: 'bodyCacheBytesMax: 4 * 1024', replace: 'bodyCacheBytesMax: 512' },
+  // That of each log fills at its own pace, until a checkpoint empties it.
+  { file: 'node/config/limits.ts', find: 'cachedBytesMax: 8 * 1024', replace: 'cachedBytesMax: 512' },
+  // The slabs of a burst, such as a backup, stay for later use.
+  { file: 'lib/arena.ts', find: 'SPARE_SLABS_MAX = 16', replace: 'SPARE_SLABS_MAX = 2' },
+];
 /** With Node.js 24, V8's young generation grows to 128 MiB, and its pages become resident in steps. That would look like a leak, too. */
 const SMALL_YOUNG_GENERATION = '--max-semi-space-size=16';
 
@@ -65,7 +68,7 @@ function allowedGrowth(orders: number): Sizes {
   const memory = Math.ceil((orders * (2 * (52 + 75 + 27) + 21)) / MIB);
   // Two results and a payment, which are copied out of old segments.
   const disk = Math.ceil((orders * 768) / MIB);
-  // The rest comes and goes: the cached entries of one log, pages that the allocator keeps, one segment, and LevelDB's log
+  // The rest comes and goes: a second slab of 1 MiB for each log, pages that the allocator keeps, one segment, and LevelDB's log
   // with the four tables of 2 MiB that it collects before a compaction.
   return { held: memory + 8, resident: memory + 32, journal: 64 + 1, 'other files': disk + 10 };
 }
@@ -257,7 +260,7 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
   process.once('exit', () => rmSync(builds, { recursive: true, force: true }));
   const root = join(builds, 'earlier');
   const earlier = buildCommit(root, PREVIOUS_RELEASE, CELERY_PACKAGE);
-  const present = makeBuild(join(builds, 'present'), [SMALL_BODY_CACHE]);
+  const present = makeBuild(join(builds, 'present'), SMALL_CACHES);
   programs.set('command', earlier);
   const database = await OwnDatabase.start('postgresql');
   const cluster = await ServerCluster.start({
