@@ -1,10 +1,12 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { connect } from 'amqplib';
 import type { Random } from '../../../src/lib/random.ts';
 import { type Criterion, fact, none, note, progress } from '../load/acceptance.ts';
 import { checkHistory } from '../load/history-checker.ts';
 import { LoadedQueue } from '../load/loaded-queue.ts';
 import type { ServerCluster } from '../nodes/warren-cluster.ts';
-import { delay, eventually, nowMs } from '../waiting.ts';
+import { eventually, nowMs } from '../waiting.ts';
 import type { Fault, PlainWorld } from './faults.ts';
 import type { OnceReport } from './once-queue.ts';
 import type { Episode } from './page.ts';
@@ -12,7 +14,6 @@ import { isNoticed } from './tampered-history.ts';
 
 export const NODES = ['warren-0', 'warren-1', 'warren-2'];
 export const HEALTHY_MAX_MS = 180_000;
-const PROBE_MAX_MS = 15_000;
 /** A stopped or isolated node closes its clients' connections, and loses what they settled, only when it goes on. */
 const CHECK = { noticeMs: 25_000, fenceMs: 40_000, settleMs: 35_000 };
 
@@ -56,8 +57,7 @@ export async function runFault<World extends PlainWorld>(
     `the cluster to be healthy after ${name} of ${node}`,
     async () => {
       for (const dead of cluster.nodes.filter(({ running }) => !running)) revive(world, name, dead.name, deaths);
-      // A node that wakes without its lease resets its connections, and amqplib's `close` then never ends.
-      if (await Promise.race([cluster.allServing(), delay(PROBE_MAX_MS, true, { ref: false })])) return false;
+      await Promise.all(cluster.nodes.map(one => probe(cluster, one.name)));
       const status = await cluster.status();
       return loads.every(load => load.isHealthy(status));
     },
@@ -68,6 +68,20 @@ export async function runFault<World extends PlainWorld>(
     `${name} of ${node}: ${((endMs - startMs) / 1_000).toFixed(1)} s, healthy after ${((healthyMs - endMs) / 1_000).toFixed(1)} s`,
   );
   return { name, what: fault.what, node: node!, leavesMajority: fault.leavesMajority, startMs, endMs, healthyMs };
+}
+
+/**
+ * Throws unless the node opens and closes an AMQP connection. A node that wakes without its lease resets its connections. amqplib then
+ * emits an error, but its `close` never ends, so `cluster.serving` would hang.
+ */
+async function probe(cluster: ServerCluster, node: string): Promise<void> {
+  try {
+    const client = await connect(cluster.url(node), { timeout: 10_000 });
+    client.on('error', () => {});
+    await Promise.all([once(client, 'close', { signal: AbortSignal.timeout(HEALTHY_MAX_MS) }), client.close()]);
+  } catch (cause) {
+    throw new Error(`${node} does not serve AMQP: ${cause}`, { cause });
+  }
 }
 
 /** The test has not ended it. A node may stop when its disk fails: then operators start it again, or give it an empty directory. */
