@@ -54,7 +54,7 @@ const MIB = 1024 * 1024;
 const SMALL_CACHES: readonly BuildPatch[] = [
   // A backup fills that of a shard when a node first leads it.
   { file: 'node/config/limits.ts', find: 'bodyCacheBytesMax: 4 * 1024', replace: 'bodyCacheBytesMax: 512' },
-  // That of each log fills at its own pace, until a checkpoint empties it.
+  // That of each log fills at its own pace, which can take longer than the run.
   { file: 'node/config/limits.ts', find: 'cachedBytesMax: 8 * 1024', replace: 'cachedBytesMax: 512' },
   // The slabs of a burst, such as a backup, stay for later use.
   { file: 'lib/arena.ts', find: 'SPARE_SLABS_MAX = 16', replace: 'SPARE_SLABS_MAX = 2' },
