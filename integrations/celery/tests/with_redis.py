@@ -11,15 +11,38 @@ from cluster import LIMIT_SECONDS, administer, until
 from scene import Scene
 
 
-class WithRedis(Scene):
-    def setUp(self):
+class RedisScene(Scene):
+    def start(self, **options):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         command = [Path(sys.executable).with_name("redis-server"), "--port", "0", "--unixsocket", f"{folder}/redis"]
         self.redis = self.enterContext(subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL))
         self.addCleanup(self.redis.kill)
         until("Redis", Path(folder, "redis").exists)
-        self.open(result_backend=f"redis+socket://{folder}/redis")
-        self.work(result_backend_transport_options={"retry_policy": {"max_retries": 1}})
+        self.open(result_backend=f"redis+socket://{folder}/redis", result_backend_transport_options=options)
+        self.work(result_backend_transport_options={**options, "retry_policy": {"max_retries": 1}})
+
+    def check_that_a_claimed_body_is_sent(self):
+        backend = self.app.backend
+        result = chord([self.s("report", self.file).set(task_id="last")], self.s("now").set(immutable=True)).delay()
+        until("progress", lambda: backend.get_state("last") == "PROGRESS")
+        claim = backend.get_key_for_group(result.parent.id, ".c")
+        backend.client.set(claim, "of a dead worker", ex=3)
+        Path(self.file).touch()
+        result.get(timeout=LIMIT_SECONDS)
+        if VERSION >= (5, 7):
+            until("end of Celery's claim", lambda: backend.get(claim) == b"done")
+        self.assertEqual(self.dead_letters(), 0)
+
+
+class WithUnorderedChords(RedisScene):
+    def test_the_body_of_a_chord_is_sent_although_a_dead_worker_has_claimed_it(self):
+        self.start(result_chord_ordered=False)
+        self.check_that_a_claimed_body_is_sent()
+
+
+class WithRedis(RedisScene):
+    def setUp(self):
+        self.start()
 
     def test_a_reader_learns_that_redis_has_refused_a_value(self):
         self.app.backend.client.config_set("proto-max-bulk-len", "1mb")
@@ -42,16 +65,7 @@ class WithRedis(Scene):
         self.assertEqual(self.app.backend.get_state("running"), "REVOKED")
 
     def test_the_body_of_a_chord_is_sent_although_a_dead_worker_has_claimed_it(self):
-        backend = self.app.backend
-        result = chord([self.s("report", self.file).set(task_id="last")], self.s("now").set(immutable=True)).delay()
-        until("progress", lambda: backend.get_state("last") == "PROGRESS")
-        claim = backend.get_key_for_group(result.parent.id, ".c")
-        backend.client.set(claim, "of a dead worker", ex=3)
-        Path(self.file).touch()
-        result.get(timeout=LIMIT_SECONDS)
-        if VERSION >= (5, 7):
-            until("end of Celery's claim", lambda: backend.get(claim) == b"done")
-        self.assertEqual(self.dead_letters(), 0)
+        self.check_that_a_claimed_body_is_sent()
 
     def test_a_failed_chord_does_not_cancel_the_group_that_is_its_body(self):
         body = group(self.s("total").set(task_id="body"), self.s("total"))
