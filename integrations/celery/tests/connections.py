@@ -89,6 +89,22 @@ class Workers(LeaseScene):
                 until("event", lambda result=result, is_told=is_told: is_told(result))
             self.assertEqual(self.logged("Connection to broker lost"), [])
 
+    def test_tasks_run_while_no_connection_for_events_can_be_opened(self):
+        """The countdown lets a heartbeat, or the worker's first event, come before the task."""
+        for pool, more in ("prefork", []), ("gevent", []), ("prefork", ["--without-heartbeat"]):
+            with self.subTest(pool=pool, more=more):
+                self.open()
+                is_told, events = self.monitor(), Proxy(self.stack, CLUSTER["amqp"][2])
+                url = self.vhost.url("amqp", events.address)
+                self.start(pool, more=more, broker_write_url=url, worker_send_task_events=True)
+                events.refuses = True
+                events.cut()
+                until("loss", lambda: self.logged("connection for events"))
+                result = self.s("add", 1, 2).apply_async(countdown=3)
+                self.assertEqual(self.end_of(result), ("done", None))
+                events.refuses = False
+                until("event", lambda result=result, is_told=is_told: is_told(result))
+
     def test_a_leased_task_sends_its_last_event(self):
         """Events are enabled as Flower does it. One task ends without a connection, and one after the reconnect."""
         for pool in "prefork", "threads":

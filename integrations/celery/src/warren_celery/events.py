@@ -30,6 +30,12 @@ logger = logging.getLogger(__name__)
 CHECK_SECONDS = 1.0
 
 
+def _give_channel(dispatcher: Any) -> None:
+    """Without a channel, the next event would open one, and block the worker until the broker is reachable."""
+    if dispatcher.producer is not None:
+        dispatcher.producer.revive(dispatcher.connection.default_channel)
+
+
 class KeepingEvents(bootsteps.StartStopStep):
     requires = (Events,)
 
@@ -79,6 +85,7 @@ class KeepingEvents(bootsteps.StartStopStep):
             internals.share_event_buffer(earlier, dispatcher)
             consumer.on_send_event_buffered()
         if internals.open_connection(dispatcher.connection):
+            _give_channel(dispatcher)
             self._timer = consumer.timer.call_repeatedly(CHECK_SECONDS, self._tend, (dispatcher,))
 
     def stop(self, consumer: Any) -> None:
@@ -109,8 +116,7 @@ class KeepingEvents(bootsteps.StartStopStep):
         connection = dispatcher.connection
         if self._is_lost:
             connection.ensure_connection(max_retries=0)
-            if dispatcher.producer is not None:
-                dispatcher.producer.revive(connection.default_channel)
+            _give_channel(dispatcher)
         inner = internals.open_connection(connection)
         if inner is None:
             raise ConnectionError("the connection is closed")
