@@ -87,7 +87,7 @@ class Proxy:
     def __init__(self, stack, port):
         self._stack, self._port = stack, port
         self._server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-        self._sockets, self._passed = [], []
+        self._sockets, self._passed, self.accepted_at = [], [], []
         self._hangs = threading.Event()
         self.hang = self._hangs.set
         self.refuses = False
@@ -126,6 +126,7 @@ class Proxy:
         with suppress(OSError):
             while True:
                 client = self._stack.enter_context(self._server.accept()[0])
+                self.accepted_at.append(time.monotonic())
                 if self.refuses:
                     client.close()
                     continue

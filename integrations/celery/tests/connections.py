@@ -9,7 +9,7 @@ from cluster import CLUSTER, LIMIT_SECONDS, Proxy, administer, until
 from lease_scene import LeaseScene
 from shop import lines, make_app
 
-from warren_celery import hung_nodes
+from warren_celery import hung_nodes, internals
 
 SILENCE_SECONDS = 4
 # The class and the method of `basic.ack`, with the length of its frame.
@@ -76,12 +76,17 @@ class Workers(LeaseScene):
         self.assertTrue(is_ready.wait(LIMIT_SECONDS))
         return lambda result: result.id in seen
 
+    def start_with_events(self, pool, **options):
+        """Returns `monitor`'s function, and the proxy of the connection for events."""
+        self.open()
+        is_told, events = self.monitor(), Proxy(self.stack, CLUSTER["amqp"][2])
+        url = self.vhost.url("amqp", events.address)
+        self.start(pool, broker_write_url=url, worker_send_task_events=True, **options)
+        return is_told, events
+
     def test_the_connection_for_events_is_replaced_alone(self):
         for pool in "prefork", "gevent":
-            self.open()
-            is_told, events = self.monitor(), Proxy(self.stack, CLUSTER["amqp"][2])
-            url = self.vhost.url("amqp", events.address)
-            self.start(pool, broker_write_url=url, silence_seconds=SILENCE_SECONDS, worker_send_task_events=True)
+            is_told, events = self.start_with_events(pool, silence_seconds=SILENCE_SECONDS)
             for count, end in enumerate((events.cut, events.abandon), 1):
                 end()
                 until("loss", lambda count=count: len(self.logged("connection for events")) == count)
@@ -89,14 +94,11 @@ class Workers(LeaseScene):
                 until("event", lambda result=result, is_told=is_told: is_told(result))
             self.assertEqual(self.logged("Connection to broker lost"), [])
 
-    def test_tasks_run_while_no_connection_for_events_can_be_opened(self):
+    def test_tasks_run_while_the_connection_for_events_is_refused(self):
         """The countdown lets a heartbeat, or the worker's first event, come before the task."""
         for pool, more in ("prefork", []), ("gevent", []), ("prefork", ["--without-heartbeat"]):
             with self.subTest(pool=pool, more=more):
-                self.open()
-                is_told, events = self.monitor(), Proxy(self.stack, CLUSTER["amqp"][2])
-                url = self.vhost.url("amqp", events.address)
-                self.start(pool, more=more, broker_write_url=url, worker_send_task_events=True)
+                is_told, events = self.start_with_events(pool, more=more)
                 events.refuses = True
                 events.cut()
                 until("loss", lambda: self.logged("connection for events"))
@@ -104,6 +106,45 @@ class Workers(LeaseScene):
                 self.assertEqual(self.end_of(result), ("done", None))
                 events.refuses = False
                 until("event", lambda result=result, is_told=is_told: is_told(result))
+
+    def hang_events(self, pool, **options):
+        """Returns a function with the times of the attempts to replace the connection for events."""
+        _, events = self.start_with_events(pool, **options)
+        before = len(events.accepted_at)
+        events.refuses = True
+        events.cut()
+        events.hang()
+        until("attempt", lambda: events.accepted_at[before:])
+        events.refuses = False
+        since = time.monotonic()
+        return lambda: [at for at in events.accepted_at if at > since]
+
+    def test_a_worker_pauses_after_a_connection_for_events_that_hangs(self):
+        attempts = self.hang_events("prefork", broker_connection_timeout=1)
+        until("two attempts", lambda: len(attempts()) >= 2)
+        self.assertGreater(attempts()[1] - attempts()[0], 4)
+
+    def test_with_gevent_a_task_runs_while_a_connection_for_events_hangs(self):
+        attempts = self.hang_events("gevent", silence_seconds=10 * LIMIT_SECONDS)
+        until("attempt", attempts)
+        self.assertEqual(self.end_of(self.s("add", 1, 2).delay()), ("done", None))
+
+    def test_only_the_newest_unsent_events_are_kept(self):
+        for buffer_group in None, ["task"]:
+            with self.subTest(buffer_group=buffer_group):
+                self.open()
+                is_told, connection = self.monitor(), self.stack.enter_context(self.app.connection())
+                dispatcher = self.app.events.Dispatcher(connection, buffer_group=buffer_group)
+                dispatcher.producer.revive(connection.default_channel)
+                connection.collect()
+                results = [self.app.AsyncResult(str(i)) for i in range(5)]
+                for result in results:
+                    dispatcher.send("task-succeeded", uuid=result.id)
+                internals.drop_old_events(dispatcher, 2)
+                dispatcher.producer.revive(connection.default_channel)
+                dispatcher.flush()
+                until("event", lambda results=results, is_told=is_told: is_told(results[-1]))
+                self.assertEqual([is_told(result) for result in results], [False, False, False, True, True])
 
     def test_a_leased_task_sends_its_last_event(self):
         """Events are enabled as Flower does it. One task ends without a connection, and one after the reconnect."""

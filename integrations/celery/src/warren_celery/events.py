@@ -28,6 +28,10 @@ from .reasons import named
 logger = logging.getLogger(__name__)
 
 CHECK_SECONDS = 1.0
+# Without a connection, a worker keeps this number of its newest events.
+UNSENT_EVENTS_MAX = 2_000
+# An attempt to connect blocks a worker's loop, except with gevent. The next attempt waits this many times as long.
+PAUSE_FACTOR = 4
 
 
 def _give_channel(dispatcher: Any) -> None:
@@ -43,8 +47,8 @@ class KeepingEvents(bootsteps.StartStopStep):
         super().__init__(consumer, **options)
         self._dispatcher: Any = None
         self._timer: Any = None
-        self._was_enabled = self._is_lost = False
-        self._asks_at = 0.0
+        self._is_managed = self._was_enabled = self._is_lost = False
+        self._asks_at = self._connects_at = 0.0
 
     def create(self, consumer: Any) -> None:
         for step in consumer.steps:
@@ -64,7 +68,8 @@ class KeepingEvents(bootsteps.StartStopStep):
             if self._dispatcher is not None:
                 self._dispatcher.enabled = self._was_enabled
             connection = for_write()
-            if internals.open_connection(connection):
+            self._is_managed = bool(internals.open_connection(connection))
+            if self._is_managed:
                 internals.leave_to_caller(connection)
             return connection
 
@@ -84,9 +89,13 @@ class KeepingEvents(bootsteps.StartStopStep):
             dispatcher.groups.update(earlier.groups)
             internals.share_event_buffer(earlier, dispatcher)
             consumer.on_send_event_buffered()
-        if internals.open_connection(dispatcher.connection):
-            _give_channel(dispatcher)
-            self._timer = consumer.timer.call_repeatedly(CHECK_SECONDS, self._tend, (dispatcher,))
+        if self._is_managed:
+            self._is_lost, self._connects_at = False, 0.0
+            if internals.open_connection(dispatcher.connection):
+                _give_channel(dispatcher)
+            dispatcher.flush = partial(self._flush, dispatcher.flush)
+            pause_factor = PAUSE_FACTOR if consumer.hub else 0
+            self._timer = consumer.timer.call_repeatedly(CHECK_SECONDS, self._tend, (dispatcher, pause_factor))
 
     def stop(self, consumer: Any) -> None:
         if self._timer is not None:
@@ -96,27 +105,38 @@ class KeepingEvents(bootsteps.StartStopStep):
             self._was_enabled = self._dispatcher.enabled
             self._dispatcher.buffer_limit = math.inf
 
-    def _tend(self, dispatcher: Any) -> None:
-        connection, was_lost = dispatcher.connection, self._is_lost
-        with dispatcher.mutex:
-            try:
-                self._check(dispatcher)
-                self._is_lost = False
-            except Exception as error:
-                if not was_lost:
-                    logger.warning("The worker has lost its connection for events, and replaces it. %s", named(error))
-                self._is_lost = True
+    def _flush(self, flush: Callable[..., None], *args: Any, **kwargs: Any) -> None:
+        """Without a connection, Celery would serialize all unsent events again after each task."""
+        if not self._is_lost:
+            flush(*args, **kwargs)
+
+    def _tend(self, dispatcher: Any, pause_factor: int) -> None:
+        connection, was_lost, began = dispatcher.connection, self._is_lost, time.monotonic()
+        if was_lost:
+            internals.drop_old_events(dispatcher, UNSENT_EVENTS_MAX)
+            if began < self._connects_at:
+                return
+        try:
+            # With gevent, tasks wait for the mutex, so it is not held while connecting.
+            if was_lost:
+                connection.ensure_connection(max_retries=0)
+                _give_channel(dispatcher)
+            with dispatcher.mutex:
+                self._check(connection)
+            self._is_lost = False
+        except Exception as error:
+            if not was_lost:
+                logger.warning("The worker has lost its connection for events, and replaces it. %s", named(error))
+            self._is_lost = True
+            self._connects_at = time.monotonic() + pause_factor * (time.monotonic() - began)
+            with dispatcher.mutex:
                 hung_nodes.cut(connection)
                 connection.collect()
-                connection.maybe_switch_next()
-        if was_lost and not self._is_lost:
+            connection.maybe_switch_next()
+        if was_lost:
             dispatcher.flush()
 
-    def _check(self, dispatcher: Any) -> None:
-        connection = dispatcher.connection
-        if self._is_lost:
-            connection.ensure_connection(max_retries=0)
-            _give_channel(dispatcher)
+    def _check(self, connection: Any) -> None:
         inner = internals.open_connection(connection)
         if inner is None:
             raise ConnectionError("the connection is closed")
