@@ -135,7 +135,8 @@ export const connectOptions = options<Client.ConnectOptions>({
   name: text,
   release: one('1.2'),
   tls: options<Client.TlsOptions>({ ca: text, cert: text, key: text, serverName: text }),
-  timeoutMs: time,
+  // A connection takes about 20 ms on a busy machine, so `time` would make its outcome a matter of chance.
+  timeoutMs: one(0.5, 5_000),
   otel: one(otel),
   stackTraces: one(true, false),
   onState: listener,
