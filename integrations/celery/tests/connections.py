@@ -94,6 +94,22 @@ class Workers(LeaseScene):
                 until("event", lambda result=result, is_told=is_told: is_told(result))
             self.assertEqual(self.logged("Connection to broker lost"), [])
 
+    def test_after_a_reconnect_only_the_new_connection_for_events_is_watched(self):
+        """The countdown gives a timer from before the reconnect the time to report the closed connection."""
+        for pool in "prefork", "gevent":
+            with self.subTest(pool=pool):
+                is_told, events = self.start_with_events(pool)
+                for count in 1, 2:
+                    events.cut()
+                    until("loss", lambda count=count: len(self.logged("connection for events")) >= count)
+                    result = self.s("add", 1, 2).delay()
+                    until("event", lambda result=result, is_told=is_told: is_told(result))
+                    self.proxy.cut()
+                    until("reconnect", lambda count=count: len(self.logged("Connection to broker lost")) >= count)
+                    result = self.s("add", 1, 2).apply_async(countdown=4)
+                    until("event", lambda result=result, is_told=is_told: is_told(result))
+                    self.assertEqual(len(self.logged("connection for events")), count)
+
     def test_tasks_run_while_the_connection_for_events_is_refused(self):
         """The countdown lets a heartbeat, or the worker's first event, come before the task."""
         for pool, more in ("prefork", []), ("gevent", []), ("prefork", ["--without-heartbeat"]):

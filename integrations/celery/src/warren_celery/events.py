@@ -94,13 +94,24 @@ class KeepingEvents(bootsteps.StartStopStep):
             if internals.open_connection(dispatcher.connection):
                 _give_channel(dispatcher)
             dispatcher.flush = partial(self._flush, dispatcher.flush)
-            pause_factor = PAUSE_FACTOR if consumer.hub else 0
-            self._timer = consumer.timer.call_repeatedly(CHECK_SECONDS, self._tend, (dispatcher, pause_factor))
+            self._tend_later(consumer, dispatcher)
+
+    def _tend_later(self, consumer: Any, dispatcher: Any) -> None:
+        """Does not use `call_repeatedly`: with gevent, such a timer cannot be cancelled after its first call."""
+
+        def tend() -> None:
+            try:
+                self._tend(dispatcher, PAUSE_FACTOR if consumer.hub else 0)
+            finally:
+                if self._timer is timer:
+                    self._tend_later(consumer, dispatcher)
+
+        self._timer = timer = consumer.timer.call_after(CHECK_SECONDS, tend)
 
     def stop(self, consumer: Any) -> None:
-        if self._timer is not None:
-            consumer.timer.cancel(self._timer)
-            self._timer = None
+        timer, self._timer = self._timer, None
+        if timer is not None:
+            consumer.timer.cancel(timer)
         if self._dispatcher is not None:
             self._was_enabled = self._dispatcher.enabled
             self._dispatcher.buffer_limit = math.inf
