@@ -35,6 +35,10 @@ const STUMBLES = ['UNAVAILABLE', 'INTERNAL', 'UNKNOWN'];
 const isOversizedStep = ({ name, args: [step] }: Call): boolean =>
   name === 'step' && typeof step === 'string' && step.length > 4_096;
 
+/** A later attempt fails at a step whose result was dropped with a warning. After a cut, the message comes again. */
+const isDroppedStep = ({ name, args: [step] }: Call, warnings: string[]): boolean =>
+  name === 'step' && warnings.some(text => text.includes(`the result of step '${step}' is dropped`));
+
 function bytesOf(value: unknown): string {
   const isRaw = typeof value === 'string' || value instanceof Uint8Array || value instanceof ArrayBuffer;
   return Buffer.from(isRaw ? (value as string) : JSON.stringify(value)).toString('base64');
@@ -43,7 +47,8 @@ function bytesOf(value: unknown): string {
 it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', async seed => {
   const proxy = await startCutProxy(cluster.ports[seed % 3]!.grpc);
   onTestFinished(proxy.close);
-  const warren = await connect(proxy.address, { onError() {} });
+  const warnings: string[] = [];
+  const warren = await connect(proxy.address, { onError: ({ message }) => warnings.push(message) });
   const kept = await warren.queue(`kept-${seed}`);
   const queue = await warren.queue(`abused-${seed}`, { track: '1h' });
   const held = await warren.queue(`held-${seed}`, { track: '1h' });
@@ -72,6 +77,8 @@ it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', as
       await (Object(result).next?.() ?? Object(result).ended);
     } catch (error) {
       if (error instanceof PermanentError && isOversizedStep(call)) expect(error.message).toContain('is not run');
+      else if (error instanceof PermanentError && isDroppedStep(call, warnings))
+        expect(error.message).toContain('its result was dropped');
       else if (!(error instanceof WarrenError) || STUMBLES.includes(error.code)) faults.push(`${text}: ${error}`);
     }
     pending.delete(text);
