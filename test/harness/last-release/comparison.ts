@@ -16,6 +16,8 @@ const REFUSED = /^fails: (INVALID|400) /;
 type Outcome = 'returns' | 'waits' | `fails: ${string}`;
 
 async function outcomeOf(call: Call, scene: Scene, pauseMs: number): Promise<Outcome> {
+  // A queue knows the age of its messages only to about a second, so until then a filter by age matches by chance.
+  if (pauseMs > 0) await delay(pauseMs);
   const ended = call.run(scene).then(
     (): Outcome => 'returns',
     (error): Outcome => `fails: ${`${error?.code ?? ''} ${error?.message}`.trim().slice(0, 300)}`,
