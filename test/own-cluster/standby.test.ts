@@ -172,3 +172,37 @@ it('a switchover waits for the job of a node that stops, and the standby does no
     own.nodes.every(({ name, running }) => running === (name === standby)),
   );
 });
+
+it('gets the publishes and acknowledgements that the only node accepts while it waits for jobs', async () => {
+  const own = await ServerCluster.start({ nodes: 1, nodesMax: 2, configuration: 'stopTimeoutMs: 10m' });
+  onTestFinished(() => own.stop());
+  const standby = own.addNode('standby: true');
+  const worker = await connect(own.url('warren-0'));
+  const channel = await worker.on('error', () => {}).createConfirmChannel();
+  await channel.assertQueue('mails');
+  for (const body of ['done', 'running']) channel.sendToQueue('mails', Buffer.from(body));
+  await channel.waitForConfirms();
+  const done = (await channel.get('mails')) as GetMessage;
+  await channel.get('mails');
+  await followed('warren-0', standby, own);
+  own.kill('warren-0', 'SIGTERM');
+  await eventually('the wait', () =>
+    readFileSync(own.logFile('warren-0'), 'utf8').includes('waiting for running jobs'),
+  );
+
+  channel.ack(done);
+  channel.sendToQueue('mails', Buffer.from('late'));
+  await channel.waitForConfirms();
+  await followed('warren-0', standby, own);
+  await Promise.all(own.nodes.map(({ name }) => own.stopNode(name)));
+  const words = ['cluster', 'failover', '--config', join(own.directory, `${standby}.yaml`), '--accept-loss'];
+  await promisify(execFile)(process.execPath, [PROGRAM, ...words]);
+  own.startNode(standby);
+  await own.serving(standby);
+  const other = await connect(own.url(standby));
+  const reader = await other.createChannel();
+  const next = async () => String((await eventually('a message', () => reader.get('mails'))).content);
+  expect([await next(), await next()].sort()).toEqual(['late', 'running']);
+  expect(await reader.get('mails')).toBe(false);
+  await other.close();
+});
