@@ -53,6 +53,8 @@ export class ShardTime {
   #aheadMs = 0;
   /** The latest time that the present leader told, in an entry or outside the log; 0 if it has told none. */
   #saidMs = 0;
+  /** The time of the last entry that this replica applied before it led. */
+  #followedMs = 0;
   /** Whether the leader that this replica followed last told its time outside the log. */
   #isTold = false;
   /** Whether no call of `now` has compared the clocks since another replica led. */
@@ -90,6 +92,7 @@ export class ShardTime {
 
   /** Called when another leader's entry was applied. If this replica leads later, it continues from that time. */
   follow(timeMs: number, monotonicMs: number): void {
+    this.#followedMs = timeMs;
     // Entries are applied late, the last ones of a lost leader only after the election. Each such delay would add to the lag.
     const isLate = this.#isTold && timeMs < this.#timeMs + monotonicMs - this.#monotonicMs;
     if (isLate) this.#saidMs = Math.max(this.#saidMs, timeMs);
@@ -175,7 +178,8 @@ export class ShardTime {
     const aheadMs = Math.max(0, dayMs - (isOwnRight ? Math.max(ownMs, latestMs) : latestMs));
     if (!isSlow && aheadMs <= (isOwnRight ? TOLERANCE_MS : STALE_MS)) return;
     if (!isSlow) this.#deps.changed('slows', aheadMs);
-    const lostMs = Math.min(elapsed * SLOWING, aheadMs);
+    // A new leader's `elapsed` began at the last time that it was told, and the previous leader may have written entries at full pace since.
+    const lostMs = Math.min(elapsed * SLOWING, aheadMs, this.#timeMs - this.#followedMs);
     this.#timeMs -= lostMs;
     this.#aheadMs = Math.ceil(aheadMs - lostMs);
   }

@@ -67,6 +67,17 @@ describe("a shard's time", () => {
     expect(time.now(1_000, [111_000, 111_000, 111_000], 3)).toBe(111_000);
   });
 
+  it.for([false, true])('does not slow down below the last entry (after a further leader: %s)', hasFurtherLeader => {
+    const time = timeFrom(100_000, 0);
+    time.told(100_000, 0);
+    time.follow(100_400, 405);
+    if (hasFurtherLeader) time.leaderChanged();
+    // The wall clocks were set back after the last entry.
+    const setBack = [90_000, 90_000, 90_000];
+    expect(time.now(410, setBack, 3)).toBe(100_400);
+    expect(time.now(510, setBack, 3)).toBe(100_490);
+  });
+
   it('has an offset that fits into an entry, whatever the clocks do', () => {
     const step = fc.tuple(fc.nat(1_000), fc.integer({ min: -6_000, max: 6_000 }), fc.boolean());
     fc.assert(
