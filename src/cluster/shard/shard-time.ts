@@ -39,6 +39,8 @@ export type TimeChange = 'caught-up' | 'jumped' | 'lags' | 'slows';
 export interface ShardTimeDependencies {
   /** The wall clock of this node, which is the only one that it knows without a delay. */
   readonly ownWallMs: () => number;
+  /** The time of the last applied entry. No later entry may have an earlier one. */
+  readonly appliedMs: () => number;
   /** The offset at this shard time by the applied entries, if they have any. */
   readonly recorded: (timeMs: number) => DayOffset | undefined;
   readonly changed: (change: TimeChange, byMs: number) => void;
@@ -53,8 +55,6 @@ export class ShardTime {
   #aheadMs = 0;
   /** The latest time that the present leader told, in an entry or outside the log; 0 if it has told none. */
   #saidMs = 0;
-  /** The time of the last entry that this replica applied before it led. */
-  #followedMs = 0;
   /** Whether the leader that this replica followed last told its time outside the log. */
   #isTold = false;
   /** Whether no call of `now` has compared the clocks since another replica led. */
@@ -92,7 +92,6 @@ export class ShardTime {
 
   /** Called when another leader's entry was applied. If this replica leads later, it continues from that time. */
   follow(timeMs: number, monotonicMs: number): void {
-    this.#followedMs = timeMs;
     // Entries are applied late, the last ones of a lost leader only after the election. Each such delay would add to the lag.
     const isLate = this.#isTold && timeMs < this.#timeMs + monotonicMs - this.#monotonicMs;
     if (isLate) this.#saidMs = Math.max(this.#saidMs, timeMs);
@@ -108,7 +107,8 @@ export class ShardTime {
   #continueFrom(timeMs: number, monotonicMs: number): void {
     this.#begins = true;
     this.#jumpedToMs = 0;
-    if (timeMs <= this.#saidMs) return;
+    // A told time may also arrive from an earlier term of the same leader.
+    if (timeMs <= this.#saidMs || timeMs < this.#deps.appliedMs()) return;
     // A time is heard late, and the leader's time has moved on at least to this one.
     const leastMs = this.#timeMs + (monotonicMs - this.#monotonicMs) * (1 - SLOWING);
     this.#timeMs = this.#saidMs === 0 ? timeMs : Math.max(timeMs, leastMs);
@@ -179,7 +179,7 @@ export class ShardTime {
     if (!isSlow && aheadMs <= (isOwnRight ? TOLERANCE_MS : STALE_MS)) return;
     if (!isSlow) this.#deps.changed('slows', aheadMs);
     // A new leader's `elapsed` began at the last time that it was told, and the previous leader may have written entries at full pace since.
-    const lostMs = Math.min(elapsed * SLOWING, aheadMs, this.#timeMs - this.#followedMs);
+    const lostMs = Math.min(elapsed * SLOWING, aheadMs, this.#timeMs - this.#deps.appliedMs());
     this.#timeMs -= lostMs;
     this.#aheadMs = Math.ceil(aheadMs - lostMs);
   }

@@ -51,6 +51,7 @@ export class VolatileShard implements TurnTask {
     this.#sliceMs = options.sliceMs;
     this.#time = new ShardTime(deps.clock.wallMs(), deps.clock.monotonicMs(), {
       ownWallMs: () => deps.clock.wallMs(),
+      appliedMs: () => this.machine.timeMs,
       recorded: timeMs => this.machine.dayTimes.offsetAt(timeMs),
       changed: (change, byMs) => deps.logger && logTimeChange(deps.logger, change, byMs),
     });

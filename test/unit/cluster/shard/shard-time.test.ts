@@ -5,7 +5,13 @@ import { ShardTime, type ShardTimeDependencies } from '../../../../src/cluster/s
 const HOUR_MS = 3_600_000;
 
 const timeFrom = (timeMs: number, monotonicMs: number, deps: Partial<ShardTimeDependencies> = {}): ShardTime =>
-  new ShardTime(timeMs, monotonicMs, { ownWallMs: () => 0, recorded: () => undefined, changed() {}, ...deps });
+  new ShardTime(timeMs, monotonicMs, {
+    ownWallMs: () => 0,
+    appliedMs: () => 0,
+    recorded: () => undefined,
+    changed() {},
+    ...deps,
+  });
 
 describe("a shard's time", () => {
   it('goes with the monotonic clock while no majority of wall clocks is known', () => {
@@ -68,14 +74,23 @@ describe("a shard's time", () => {
   });
 
   it.for([false, true])('does not slow down below the last entry (after a further leader: %s)', hasFurtherLeader => {
-    const time = timeFrom(100_000, 0);
-    time.told(100_000, 0);
-    time.follow(100_400, 405);
+    let appliedMs = 100_000;
+    const time = timeFrom(appliedMs, 0, { appliedMs: () => appliedMs });
+    time.told(appliedMs, 0);
+    appliedMs = 100_400;
+    time.follow(appliedMs, 405);
     if (hasFurtherLeader) time.leaderChanged();
     // The wall clocks were set back after the last entry.
     const setBack = [90_000, 90_000, 90_000];
     expect(time.now(410, setBack, 3)).toBe(100_400);
     expect(time.now(510, setBack, 3)).toBe(100_490);
+  });
+
+  it('does not go below the last entry for a time that arrives late from an earlier term', () => {
+    const time = timeFrom(101_400, 1_400, { appliedMs: () => 101_400 });
+    time.leaderChanged();
+    time.told(100_000, 1_405);
+    expect(time.now(1_410, [101_410, 101_410, 101_410], 3)).toBe(101_410);
   });
 
   it('has an offset that fits into an entry, whatever the clocks do', () => {
