@@ -170,16 +170,25 @@ it('drops lost results, and the lost notes of messages and dead letters, as the 
   expect(bodyCount()).toBe(3);
 });
 
-it('releases the lost body of a message that a reader of the stream holds', () => {
-  const runner = runAll([
-    entry({ do: 'declare', slot: 0, stream: {} }),
-    entry({ do: 'consume', slot: 0, consumer: 0, priority: 0, prefetch: 0, through: 10, bytesThrough: 100_000 }),
-    entry({ do: 'enqueue', slots: [0], bytes: 0, group: 0 }),
-    { do: 'drop-lost', every: 1 },
-    { do: 'restore' },
-  ]);
-  expect([...runner.model.queues.values()].map(({ consumers }) => consumers[0]!.held.size)).toEqual([1]);
-  expect([...runner.driver.machine.liveReferences(0, 99)].flatMap(({ entries }) => [...entries])).toEqual([]);
+describe.each([
+  ['in one entry', [entry({ do: 'enqueue', slots: [0], bytes: 0, group: 0 })]],
+  [
+    'in pieces',
+    [entry({ do: 'piece', upload: 1, bytes: 0 }), entry({ do: 'assemble', upload: 1, slots: [0], bytes: 0, group: 0 })],
+  ],
+])('the lost body of a message %s', (_, publish) => {
+  const credit = { prefetch: 0, through: 10, bytesThrough: 100_000 };
+  const read = entry({ do: 'consume', slot: 0, consumer: 0, priority: 0, offset: { from: 'first' }, ...credit });
+  const lose: Step = { do: 'drop-lost', every: 1 };
+
+  it.each([
+    ['while a reader of the stream holds it', [read, ...publish, lose]],
+    ['before a reader of the stream begins', [...publish, lose, read]],
+  ])('is released %s', (_, steps) => {
+    const runner = runAll([entry({ do: 'declare', slot: 0, stream: {} }), ...steps, { do: 'restore' }]);
+    expect([...runner.model.queues.values()].map(({ consumers }) => consumers[0]!.held.size)).toEqual([1]);
+    expect([...runner.driver.machine.liveReferences(0, 99)].flatMap(({ entries }) => [...entries])).toEqual([]);
+  });
 });
 
 describe('work in steps', () => {

@@ -232,12 +232,15 @@ function compareLiving(model: ShardModel, machine: ShardMachine): string | undef
   return missing && `${bytesIn.get(missing[0]) ?? 0} living bytes in entry ${missing[0]}, but should be ${missing[1]}`;
 }
 
+/** The position of a body in its entry. A gap in a stream has no body, and so no position. */
+const positionOf = (position: number, bytes: number): number | 'gap' => (bytes === 0 ? 'gap' : position);
+
 function compareHeld(machine: ShardMachine, consumer: ModelConsumer, timeMs: number): string | undefined {
   const { node, incarnation } = consumer.session;
   const list = machine.unsettledAfter(node, incarnation, consumer.id, 0);
   if (list === undefined) return `${nameOf(consumer)} is unknown`;
   const found = list.numbers.map((number, i) => [
-    ...[number, list.entries[i], list.positions[i], list.deliveryCounts[i]],
+    ...[number, list.entries[i], positionOf(list.positions[i]!, list.lengths[i]!), list.deliveryCounts[i]],
     ...placesOf(machine.notesOf(node, incarnation, consumer.id, number)),
   ]);
   const held = [...consumer.held].map(([number, message]) => {
@@ -245,7 +248,7 @@ function compareHeld(machine: ShardMachine, consumer: ModelConsumer, timeMs: num
     return [
       number,
       entry,
-      position,
+      positionOf(position, message.bytes),
       countFor(consumer, message, machine.version, isMarked(consumer, timeMs)),
       ...placesOf(message.notes),
     ];

@@ -43,11 +43,12 @@ export class DeliveryReader {
     const listed = this.#list;
     if (listed.numbers[at] !== number) return `its number should be ${number}`;
     const pieces = listed.large.get(at) ?? [listed.bodyAt(at)];
-    const isSame =
+    const hasSamePieces =
       pieces.length === message.pieces.length &&
-      listed.lengths[at] === message.bytes &&
       message.pieces.every((piece, i) => piece.entry === pieces[i]!.entry && piece.position === pieces[i]!.position);
-    if (!isSame) {
+    // A gap in a stream keeps its entry, but has no pieces.
+    const isSame = message.bytes === 0 ? listed.entries[at] === message.pieces[0]!.entry : hasSamePieces;
+    if (!isSame || listed.lengths[at] !== message.bytes) {
       const { entry, position } = listed.bodyAt(at);
       const { entry: wanted, position: place } = message.pieces[0]!;
       return `it brings the message at ${entry}/${position}, the first ready one is at ${wanted}/${place}`;
