@@ -156,7 +156,7 @@ it('nine nodes with a load by day and little at night copy no replica after the 
   await spend(120, false);
   await spend(90, true);
   expect(seen.size).toBe(1);
-}, 120_000);
+});
 
 it('after a busy day, shards keep to the zones, and a node can be drained', async () => {
   const zones = ['a', 'b', 'c', 'a', 'b', 'c'];
@@ -184,7 +184,7 @@ it('after a busy day, shards keep to the zones, and a node can be drained', asyn
   expect(shardsOf(cluster)).toEqual(settled);
   expect(cluster.groupsAtRisk()).toEqual([]);
   for (const name of queues) expect(await client.count(name)).toBe(600);
-}, 120_000);
+});
 
 it('`cluster rebalance` returns at once in an even cluster, and otherwise after the last move', async () => {
   const cluster = await twoShardsEach();
@@ -210,4 +210,4 @@ it('`cluster rebalance` returns at once in an even cluster, and otherwise after 
   const reached = members();
   for (let i = 0; i < 40; i++) await second();
   expect(members()).toEqual(reached);
-}, 120_000);
+});
