@@ -206,7 +206,10 @@ it('`cluster rebalance` returns at once in an even cluster, and otherwise after 
   for (let i = 0; i < 30; i++) await second();
   for (let i = 0; i < 2; i++) cluster.grow(`added-${i}`);
   await cluster.allReady();
-  for (const balance = new Balance(); !balance.isReached(members(), true); ) await second();
+  for (let seconds = 0, balance = new Balance(); !balance.isReached(members(), true); seconds++) {
+    expect(seconds, 'simulated seconds until the shards and leaders are even').toBeLessThan(600);
+    await second();
+  }
   const reached = members();
   for (let i = 0; i < 40; i++) await second();
   expect(members()).toEqual(reached);
