@@ -1,8 +1,8 @@
 # syntax=docker/dockerfile:1
 # One node of Warren: docker build -t warren:1.1.0 .
-# Node.js 24 gets security fixes until April 2028. The image has glibc: the key-value store has no build for musl on ARM.
+# Node.js 26 gets security fixes until April 2029. The image has glibc: the key-value store has no build for musl on ARM.
 # To pin the base, give it with its digest: --build-arg BASE=node@sha256:DIGEST
-ARG BASE=node:24.21.0-bookworm-slim
+ARG BASE=node:26.15.1-bookworm-slim
 FROM $BASE AS build
 WORKDIR /build
 COPY package.json package-lock.json ./

@@ -1,4 +1,5 @@
-<!-- `mvn verify` builds with Spring Boot 4.2, and `mvn verify -Pboot-3.5` with 3.5. The test needs `warren` in the PATH.
+<!-- Needs Java 25 and Maven 3.10.
+     `mvn verify` builds with Spring Boot 4.2, and `mvn verify -Pboot-3.5` with 3.5. The test needs `warren` in the PATH.
      `mvn spring-boot:run` starts the worker. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -7,10 +8,10 @@
   <version>1.43</version>
 
   <properties>
-    <boot.version>4.2.0</boot.version>
+    <boot.version>4.2.1</boot.version>
     <boot.starter>spring-boot-starter-rabbitmq</boot.starter>
     <sources>src/main/java</sources>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
 
@@ -61,6 +62,24 @@
     <sourceDirectory>${sources}</sourceDirectory>
     <plugins>
       <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireMavenVersion>
+                  <version>3.10</version>
+                </requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
         <groupId>org.springframework.boot</groupId>
         <artifactId>spring-boot-maven-plugin</artifactId>
         <version>${boot.version}</version>
@@ -78,7 +97,7 @@
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
-        <version>3.6.1</version>
+        <version>3.7.0</version>
       </plugin>
     </plugins>
   </build>

@@ -24,14 +24,14 @@ export const NODE_VERSION = /node:(\d+\.\d+\.\d+)-/.exec(readFileSync(join(ROOT,
 
 /** The lines of `https://nodejs.org/dist/vVERSION/SHASUMS256.txt`. Replace them when the image gets another Node.js. */
 export const ARCHIVE_HASHES: Readonly<Record<string, string>> = {
-  'node-v24.21.0-linux-arm64.tar.gz': '724282c3b43aec998aa9527380465b45d229e021b58035f5f4f63095eabfe5d5',
-  'node-v24.21.0-linux-arm64.tar.xz': '6ad1325edbdb5649c379b75a237147a666c95d4f9ae8d340fef2d1575d289ad2',
-  'node-v24.21.0-linux-x64.tar.gz': '6e1db87ef58b8819e5d5402eff1536491b18edd8eb7bee5ef7897876e88dc5ff',
-  'node-v24.21.0-linux-x64.tar.xz': 'fd8e59d5a511510f6a298afb548f18c7d2b1be404d8b4a27d94fbe49f56cb2d6',
+  'node-v26.15.1-linux-arm64.tar.gz': '445cbe20f8dd106dabd470c81bcb0f7758684dac81dc2b68dffcb8af6de927b5',
+  'node-v26.15.1-linux-arm64.tar.xz': '47740c479c839dec174bfffccda8207540211c4d33031759fa168472f2fa6420',
+  'node-v26.15.1-linux-x64.tar.gz': '1866b4e5a0116e006cdffd40c32980429760613406df18fa5e8900efd0a662cd',
+  'node-v26.15.1-linux-x64.tar.xz': '382e7f8a496c242fcfa2063d23d7904cb5b0629a6cb059e26548f047511e41ae',
 };
 
 /** glibc and the run-time libraries of GCC, which the official programs need, too. */
-const SYSTEM_LIBRARY = /^lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+)\.so\b/;
+const SYSTEM_LIBRARY = /^lib(c|m|dl|rt|pthread|atomic|gcc_s|stdc\+\+)\.so\b/;
 /** The places of the licence, from the program: in the official archive, and in packages of distributions. */
 const LICENCES = ['../../LICENSE', '../../share/doc/nodejs/LICENSE', '../../share/doc/nodejs/copyright'];
 

@@ -293,7 +293,7 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'grpc-samples',
     shows:
-      'the samples for gRPC in Python and Go with the newest libraries: publishers in threads and forks, and a worker whose node is killed or hangs; it needs Go 1.24 or later',
+      'the samples for gRPC in Python and Go with the newest libraries: publishers in threads and forks, and a worker whose node is killed or hangs; it needs Go 1.27',
     needs: 'python3-venv protobuf-compiler libprotobuf-dev',
     paths: 'examples/grpc docs/reference/grpc.md proto src/protocols/grpc',
     short: [program('grpc-samples')],

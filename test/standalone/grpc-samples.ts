@@ -12,7 +12,7 @@ import { eventually } from '../harness/waiting.ts';
 
 /**
  * The samples in `examples/grpc`, with the newest gRPC libraries and the code that the manual's commands generate. Needs Python, `protoc`,
- * Go 1.24 or later, and the registries of Python and Go.
+ * Go 1.27, and the registries of Python and Go.
  *
  *   npm run long -- grpc-samples
  */

@@ -18,7 +18,7 @@ import { CleanSystem } from '../harness/process/clean-system.ts';
  */
 const { values } = parseArgs({ options: { quick: { type: 'boolean', default: false } } });
 /** The newest of each that npm has. */
-const NODE_VERSIONS = ['20', '22', '24'];
+const NODE_VERSIONS = ['20', '22', '24', '26'];
 
 const samples = samplesIn('sh');
 const sample = (heading: string): string => {

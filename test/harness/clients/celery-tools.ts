@@ -11,7 +11,7 @@ const TOOLS = join(import.meta.dirname, '../../../node_modules/.cache');
 const CELERIES = {
   '5.2': { python: '3.10', packages: ['celery==5.2.*', 'kombu==5.2.*', 'amqp==5.1.*'] },
   '5.6': { python: '3.13', packages: ['celery==5.6.*', 'kombu==5.6.*'] },
-  newest: { python: '3.14', packages: ['celery', 'ruff', 'mypy', 'setuptools', 'wheel'] },
+  newest: { python: '3.15', packages: ['celery', 'ruff', 'mypy', 'setuptools', 'wheel'] },
 } as const;
 export type CelerySeries = keyof typeof CELERIES;
 export const CELERY_SERIES = Object.keys(CELERIES) as CelerySeries[];

@@ -1,7 +1,6 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { installPackages } from '../../clients/programs.ts';
 import { PROGRAM } from '../nodes/warren-cluster.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
@@ -21,10 +20,7 @@ const PROFILES = { '4.2': [], '3.5': ['-Pboot-3.5'], 'amqp-1.0': ['-Pamqp-1.0'] 
  * before the class. Throws if the build fails, or with `runsTests` a test of the example.
  */
 export function buildSpringExample(kind: keyof typeof PROFILES, { mayInstall = false, runsTests = false }): string[] {
-  if (!['mvn', 'javac'].every(isThere)) {
-    if (!mayInstall) throw new Error('Maven or a JDK cannot be found: --install fetches them');
-    installPackages(['maven', 'default-jdk-headless']);
-  }
+  if (!['mvn', 'javac'].every(isThere)) throw new Error('Maven or a JDK cannot be found: see examples/spring/pom.xml');
   const cwd = join(ROOT, 'node_modules/.cache/spring', `${kind}-${runsTests ? 'tested' : 'built'}`);
   rmSync(cwd, { recursive: true, force: true });
   cpSync(join(ROOT, 'examples/spring'), cwd, { recursive: true });

@@ -8,7 +8,7 @@ import { installPackages } from '../../clients/programs.ts';
 const PACKAGES = ['mmdebstrap', 'systemd-container'];
 const PROGRAMS = ['mmdebstrap', 'systemd-nspawn'];
 
-/** A fresh Debian with systemd and nothing else, in which scripts run one after the other. None sees what another one did. */
+/** A fresh Debian with only systemd and the libatomic that Node.js needs, in which scripts run one after the other. None sees what another one did. */
 export class CleanSystem {
   readonly #directory = mkdtempSync(join(tmpdir(), 'warren-clean-system-'));
   readonly root = join(this.#directory, 'root');
@@ -16,7 +16,7 @@ export class CleanSystem {
   /** Most of the work is done in other processes. */
   static async make(): Promise<CleanSystem> {
     if (!PROGRAMS.every(name => spawnSync(name, ['--version']).status === 0)) installPackages(PACKAGES);
-    const options = ['--variant=apt', '--include=systemd,systemd-sysv'];
+    const options = ['--variant=apt', '--include=systemd,systemd-sysv,libatomic1'];
     const system = new CleanSystem();
     await promisify(execFile)('mmdebstrap', [...options, 'bookworm', system.root], { maxBuffer: 2 ** 26 });
     return system;
