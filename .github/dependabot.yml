@@ -6,8 +6,10 @@ updates:
     groups:
       minor: { update-types: [minor, patch] }
     ignore:
-      # The types stay those of the oldest supported Node.js.
-      - dependency-name: '@types/node'
+      # From 2.12 on, it refuses strings with invalid UTF-8, which released versions of Warren accept.
+      - dependency-name: '@bufbuild/proto*'
+      # From 9 on, it needs Node.js 22, and the npm package of Warren runs on 20.
+      - dependency-name: ldapts
         update-types: ['version-update:semver-major']
   - package-ecosystem: maven
     directory: /examples/spring

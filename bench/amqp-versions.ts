@@ -36,7 +36,7 @@ type Version = (typeof VERSIONS)[number];
 /** Calls `frame` with each frame from `start` on, and keeps incomplete ones. */
 function frames(socket: Socket, sizeOf: (bytes: Buffer, at: number) => number, frame: (bytes: Buffer) => void): void {
   let rest = Buffer.alloc(0);
-  socket.on('data', chunk => {
+  socket.on('data', (chunk: Buffer<ArrayBuffer>) => {
     rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
     let at = 0;
     while (rest.length - at >= 8) {

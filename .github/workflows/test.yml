@@ -1,4 +1,4 @@
-# Runs the test command of README.md on the versions of Node.js in docs/reference/stability.md.
+# Runs the test command of README.md on the versions of Node.js in docs/reference/stability.md that Vitest supports.
 name: Test
 
 on:
@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24, 26]
+        node: [22, 24, 26]
     steps:
       - uses: actions/checkout@v6
         with:

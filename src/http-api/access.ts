@@ -100,15 +100,7 @@ export type AuditEvent = {
 } & Readonly<Partial<Record<AuditDetail, string | number>>>;
 
 type AuditDetail =
-  | 'vhost'
-  | 'object'
-  | 'exchange'
-  | 'source'
-  | 'to'
-  | 'routingKey'
-  | 'component'
-  | 'messages'
-  | 'reason';
+  'vhost' | 'object' | 'exchange' | 'source' | 'to' | 'routingKey' | 'component' | 'messages' | 'reason';
 
 export type AuditPage = {
   /** Whether the audit trail is enabled, so that events are stored. */

@@ -108,14 +108,7 @@ export type SharedLimit = NameInVhost &
  * other properties, which cannot be changed. `dangling`: it refers to an object that does not exist.
  */
 export type ImportOutcome =
-  | 'created'
-  | 'updated'
-  | 'existed'
-  | 'differs'
-  | 'unsupported'
-  | 'ignored'
-  | 'dangling'
-  | 'failed';
+  'created' | 'updated' | 'existed' | 'differs' | 'unsupported' | 'ignored' | 'dangling' | 'failed';
 
 export type ImportResult = {
   /** A description of the imported object, such as `queue 'q' in vhost '/'`. */

@@ -255,7 +255,7 @@ export function utf8Decode(bytes: Uint8Array): string {
 
 function decodeEscaped(bytes: Uint8Array<ArrayBuffer>): string {
   let text = '';
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const length = sequenceLength(bytes[at]!);
     const character = length === 0 ? REPLACEMENT : decoder.decode(bytes.subarray(at, at + length));
     const isWhole = !character.includes(REPLACEMENT) || isReplacement(bytes, at);

@@ -93,5 +93,4 @@ export interface TermRun {
 
 /** A proposal with an id is later applied at that id, or replaced by another entry. */
 export type ProposeResult =
-  | { readonly proposed: true; readonly id: EntryId }
-  | { readonly proposed: false; readonly leader: NodeId | undefined };
+  { readonly proposed: true; readonly id: EntryId } | { readonly proposed: false; readonly leader: NodeId | undefined };

@@ -8,7 +8,7 @@ const PART = 500;
 
 let channel;
 for (let round = 0; round < 2; round++) {
-  for (let done = 0, tries = 0; done < Number(count); ) {
+  for (let done = 0, tries = 0; done < Number(count);) {
     const size = Math.min(PART, Number(count) - done);
     try {
       channel ??= await enter(nodes[tries++ % nodes.length]);

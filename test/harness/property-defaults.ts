@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FIRST_SEED, runs } from './runs.ts';
 
 // A failed property prints its seed, and `SEED` repeats it.

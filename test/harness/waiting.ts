@@ -41,5 +41,5 @@ export async function eventually<T>(
 
 /** Asks again until the answer is yes, or the time is over. The caller then reports what is missing. */
 export async function waitAtMost(forMs: number, isSo: () => Promise<boolean>): Promise<void> {
-  for (const endMs = nowMs() + forMs; nowMs() < endMs && !(await isSo()); ) await delay(200);
+  for (const endMs = nowMs() + forMs; nowMs() < endMs && !(await isSo());) await delay(200);
 }

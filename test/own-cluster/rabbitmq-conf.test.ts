@@ -537,7 +537,7 @@ const STREAM_GREETING = frame(Key.peerProperties, [u32(1), map({})]);
 /** Logs in with the stream protocol, asks where a stream is, and waits until the answers contain these bytes. */
 async function expectFromStreams(socket: Socket, ...wanted: readonly Buffer[]): Promise<void> {
   const answers: Buffer[] = [];
-  socket.on('data', chunk => answers.push(chunk));
+  socket.on('data', (chunk: Buffer) => answers.push(chunk));
   socket.write(STREAM_GREETING);
   socket.write(frame(Key.saslAuthenticate, [u32(2), ...login('guest', 'guest')]));
   socket.write(frame(Key.tune, [u32(0), u32(0)]));

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConfirmChannel, connect as connectAmqp } from 'amqplib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { connect } from '../../src/client/client.ts';
 import { startBroker, type TestBroker } from '../../src/client/testing.ts';
@@ -128,7 +128,7 @@ it('fails only the call that has a bad value', async () => {
   const warnings = vi.spyOn(console, 'error').mockImplementation(() => {});
   onTestFinished(() => warnings.mockRestore());
   const call = fc.tuple(fc.constantFrom(...METHODS), sloppy, fc.oneof(sloppy, fc.record({ vhost: sloppy })));
-  const property = fc.asyncProperty(fc.array(call), async calls => {
+  const property = fc.property(fc.array(call), async calls => {
     await Promise.all(
       calls.map(([method, first, second]) =>
         broker[method](first as never, second as never).catch(error => expect(error.message).toMatch(REFUSALS[method])),

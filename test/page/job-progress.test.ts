@@ -54,7 +54,7 @@ it('the progress bar of examples/progress goes on after the loss of each node', 
   let message: Message | undefined;
   /** A worker that has lost its connection gets the job again. */
   const save = async (percent: number): Promise<void> => {
-    for (let isSaved = false; !isSaved; ) {
+    for (let isSaved = false; !isSaved;) {
       message ??= (await messages.next()).value!;
       isSaved = await message.saveProgress({}, { percent }).then(
         () => true,

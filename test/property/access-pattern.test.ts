@@ -1,5 +1,5 @@
 import { createContext, Script } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Pattern } from '../../src/broker/policies/pattern.ts';
 import { runs } from '../harness/runs.ts';
@@ -40,8 +40,8 @@ function answersOfJavaScript(text: string, names: readonly string[]): boolean[] 
   }
 }
 
-it('finds what the engine of JavaScript finds', () => {
-  fc.assert(
+it('finds what the engine of JavaScript finds', async () => {
+  await fc.assert(
     fc.property(patternArb, fc.array(fc.stringMatching(/^[abc.1-]{0,8}$/), { maxLength: 8 }), (text, names) => {
       const pattern = Pattern.parse(text === '' ? '(?:)' : text);
       if (!pattern.ok) {
@@ -57,8 +57,8 @@ it('finds what the engine of JavaScript finds', () => {
   );
 });
 
-it('takes any text: as a pattern, or with a reason why not', () => {
-  fc.assert(
+it('takes any text: as a pattern, or with a reason why not', async () => {
+  await fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom(...'ab(){}[]?*+|\\^$.,:=!<>-i12xd'.split('')) }),
       fc.string(),

@@ -93,7 +93,7 @@ class Shard extends ShardDriver {
   /** The messages of the history from an offset on, as a search sees them. */
   async past(position = 0): Promise<unknown[]> {
     const found: unknown[] = [];
-    for (let from: QueuePosition | undefined = { priority: 0, position }; from !== undefined; ) {
+    for (let from: QueuePosition | undefined = { priority: 0, position }; from !== undefined;) {
       const page = await READER.read(this.data, { queue: HISTORY, from, countMax: 2, skip: 0, bytesMax: 650 });
       for (const row of page!.rows) {
         const past = await new PastFinder(this.data, HISTORY).of(decodeMessageBlock(row.block), row);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { publishIdsOf } from '../../src/broker/session/publishing/publish-ids.ts';
 import { digestOf } from '../../src/lib/digest.ts';
@@ -124,8 +124,8 @@ class Model {
   }
 }
 
-it('cancellations and both kinds of revocation do what a plain list does, also across checkpoints', () => {
-  fc.assert(
+it('cancellations and both kinds of revocation do what a plain list does, also across checkpoints', async () => {
+  await fc.assert(
     fc.property(fc.array(actionArb, { minLength: 1, maxLength: 40, size: 'max' }), actions => {
       const [driver, model] = [new ShardDriver(), new Model()];
       const config = {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { groupId } from '../../src/lib/ids.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
@@ -45,7 +45,7 @@ const listed = (pages: Iterable<Page>): string[] =>
 describe('the checkpoint store', () => {
   it('has after any crash the latest checkpoint that was finished, whole', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(checkpointArb, { maxLength: 8 }), fc.noShrink(fc.integer()), async (steps, seed) => {
+      fc.property(fc.array(checkpointArb, { maxLength: 8 }), fc.noShrink(fc.integer()), async (steps, seed) => {
         const disk = new SimulatedStore(new SeededRandom(seed));
         let store = new CheckpointStore(disk);
         let state: State = new Map();
@@ -80,7 +80,7 @@ describe('the checkpoint store', () => {
 
   it('says so when a value of the checkpoint is damaged or lost', async () => {
     await fc.assert(
-      fc.asyncProperty(pagesArb, pagesArb, fc.boolean(), fc.integer(), async (first, second, isLost, seed) => {
+      fc.property(pagesArb, pagesArb, fc.boolean(), fc.integer(), async (first, second, isLost, seed) => {
         const disk = new SimulatedStore(new SeededRandom(seed));
         const store = new CheckpointStore(disk);
         for (const [i, pages] of [first, second].entries()) {

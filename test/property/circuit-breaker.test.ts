@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { consumerId } from '../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
@@ -142,8 +142,8 @@ class FailingQueue {
   }
 }
 
-it('a circuit is never open longer than its longest pause once its consumers succeed, whatever happened before', () => {
-  fc.assert(
+it('a circuit is never open longer than its longest pause once its consumers succeed, whatever happened before', async () => {
+  await fc.assert(
     fc.property(configArb, fc.array(stepArb, { minLength: 1, maxLength: 80, size: 'max' }), (config, steps) => {
       const queue = new FailingQueue(config);
       for (const step of steps) queue.do(step);
@@ -158,8 +158,8 @@ it('a circuit is never open longer than its longest pause once its consumers suc
   );
 });
 
-it('a replica continues from a checkpoint at any entry as if it had never stopped', () => {
-  fc.assert(
+it('a replica continues from a checkpoint at any entry as if it had never stopped', async () => {
+  await fc.assert(
     fc.property(configArb, fc.array(stepArb, { minLength: 1, maxLength: 40, size: 'max' }), (config, steps) => {
       const queue = new FailingQueue(config);
       for (const step of steps) queue.do(step);

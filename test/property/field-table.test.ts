@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as replicated from '../../src/broker/records/field-table-codec.ts';
 import { ByteReader, ByteWriter } from '../../src/lib/bytes.ts';
@@ -34,8 +34,8 @@ const codes = (text: string): number[] => [...text].map(character => character.c
 const FULL = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
 
 describe('field tables', () => {
-  it('come back from the wire and from the replicated state as they were, every type and nested', () => {
-    fc.assert(
+  it('come back from the wire and from the replicated state as they were, every type and nested', async () => {
+    await fc.assert(
       fc.property(tableArb, table => {
         expect(fromTheWire(onTheWire(table))).toEqual(table);
         expect(replicated.readTable(new ByteReader(encoded(table)))).toEqual(table);
@@ -44,8 +44,8 @@ describe('field tables', () => {
     );
   });
 
-  it('have one encoding in the replicated state, whatever the order of their fields', () => {
-    fc.assert(
+  it('have one encoding in the replicated state, whatever the order of their fields', async () => {
+    await fc.assert(
       fc.property(tableArb, table => {
         expect(encoded(new Map([...table].reverse()))).toEqual(encoded(table));
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Settlement } from '../../src/queue/commands/commands.ts';
 import { GateJobs, NEW, OLD, WAYS } from '../harness/queue/gate-jobs.ts';
@@ -14,9 +14,9 @@ import { runsAfter } from '../harness/runs.ts';
 
 /** The gate in a shard alone. `test/own-cluster/gate.test.ts` has real clients. */
 
-it('no way to take a message passes a setting that holds deliveries back', () => {
+it('no way to take a message passes a setting that holds deliveries back', async () => {
   const names = Object.keys(LIMITS) as Draw['limits'];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...SINGLE_DRAWS), fc.subarray([...names], { maxLength: 2 }), (draw, limits) => {
       expect(brokenPromises({ ...draw, limits })).toEqual([]);
     }),

@@ -71,7 +71,7 @@ describe('a job whose handler fails, and closes its connection cleanly,', () => 
     publisher.publish('q', 'poison');
     let [published, done, ended] = [0, 0, 0];
     const work = async (): Promise<void> => {
-      for (let before = -1; before < done; ) {
+      for (let before = -1; before < done;) {
         before = done;
         await pass(0, running);
         for (const { taken, session } of running)

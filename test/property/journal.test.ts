@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runs, runsAfter } from '../harness/runs.ts';
 import { type Action, type JournalRun, modelAfter, runArb, runJournal } from '../harness/storage/journal-runs.ts';
@@ -28,9 +28,9 @@ const GROUP_WITHOUT_RECORDS: Action[] = [
 ];
 
 describe('the journal', () => {
-  it('has after any crash and any read error everything that was acknowledged, in a state that it once was in', () => {
+  it('has after any crash and any read error everything that was acknowledged, in a state that it once was in', async () => {
     const met = { refusedStarts: 0, startsBeforeOldRecords: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(runArb, run => {
         const model = modelAfter(run);
         model.survive(() => model.restart('power'));
@@ -44,8 +44,8 @@ describe('the journal', () => {
     expect(met.startsBeforeOldRecords).toBeGreaterThan(0);
   });
 
-  it('never takes damage of what was acknowledged for a torn tail, nor passes over it', () => {
-    fc.assert(
+  it('never takes damage of what was acknowledged for a torn tail, nor passes over it', async () => {
+    await fc.assert(
       fc.property(runArb, run => modelAfter(run).checkDamage()),
       runsAfter<[JournalRun]>(
         [

@@ -8,7 +8,7 @@ import {
   toBinary,
 } from '@bufbuild/protobuf';
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   ConsumeResponseSchema,
@@ -152,8 +152,8 @@ const JOB = create(MessageSchema, {
 });
 
 describe('the codec for publishes and deliveries', () => {
-  it('writes the same requests as the library', () => {
-    fc.assert(
+  it('writes the same requests as the library', async () => {
+    await fc.assert(
       fc.property(fc.oneof(messageArb(PublishRequestSchema, 53), messageArb(PublishRequestSchema, 64)), request => {
         expect(hex(encodePublishRequest(request))).toBe(hex(toBinary(PublishRequestSchema, request)));
       }),
@@ -161,8 +161,8 @@ describe('the codec for publishes and deliveries', () => {
     );
   });
 
-  it('writes the same deliveries as the library, and returns their sizes', () => {
-    fc.assert(
+  it('writes the same deliveries as the library, and returns their sizes', async () => {
+    await fc.assert(
       fc.property(messageArb(DeliveriesSchema, 53), all => {
         const out = new WireWriter(0);
         const sizes = all.deliveries.map(delivery => writeDelivery(out, delivery));
@@ -224,8 +224,8 @@ describe('the codec for publishes and deliveries', () => {
       }
     });
 
-    it('is read as the library reads it, without falling back to it', () => {
-      fc.assert(
+    it('is read as the library reads it, without falling back to it', async () => {
+      await fc.assert(
         fc.property(valid(49), bytes => {
           expect(comparable(read(new WireReader(bytes), bytes.length))).toEqual(comparable(fromBinary(desc, bytes)));
         }),
@@ -238,8 +238,8 @@ describe('the codec for publishes and deliveries', () => {
       ['with damaged bytes', damaged(valid(49)), 2],
       ['with jumbled fields', jumbled(desc), 5],
       ['with jumbled fields and damaged bytes', damaged(jumbled(desc)), 5],
-    ])('gives the same value or error as the library %s', (_, bytesArb, factor) => {
-      fc.assert(
+    ])('gives the same value or error as the library %s', async (_, bytesArb, factor) => {
+      await fc.assert(
         fc.property(bytesArb, fc.boolean(), (plain, isBuffer) => {
           const bytes = isBuffer ? Buffer.from(plain) : plain;
           expect(comparable(outcome(() => decode(bytes)))).toEqual(comparable(outcome(() => fromBinary(desc, bytes))));

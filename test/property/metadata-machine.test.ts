@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decodePayload } from '../../src/cluster/metadata/metadata-command-codec.ts';
 import {
@@ -133,8 +133,8 @@ const requestArb: fc.Arbitrary<MetadataRequest> = fc.record({
 });
 const entriesArb = fc.array(fc.array(requestArb, { minLength: 1, maxLength: 4 }), { maxLength: 40 });
 
-it('reads back every request as it was written', () => {
-  fc.assert(
+it('reads back every request as it was written', async () => {
+  await fc.assert(
     fc.property(fc.array(requestArb), requests => {
       const decoded = decodePayload(entryOf(...requests));
       expect(decoded).toEqual(requests);
@@ -142,8 +142,8 @@ it('reads back every request as it was written', () => {
   );
 });
 
-it('has equal bytes and equal effects after equal entries, also on a replica that was restored in between', () => {
-  fc.assert(
+it('has equal bytes and equal effects after equal entries, also on a replica that was restored in between', async () => {
+  await fc.assert(
     fc.property(entriesArb, fc.nat(40), (entries, restoreAt) => {
       const log = formedCluster();
       let other = formedCluster();
@@ -159,9 +159,9 @@ it('has equal bytes and equal effects after equal entries, also on a replica tha
   );
 });
 
-it('adds up from its incremental checkpoints to its whole state, over restarts', () => {
+it('adds up from its incremental checkpoints to its whole state, over restarts', async () => {
   const planArb = fc.constantFrom('complete', 'abandon', 'restart', 'none', 'none');
-  fc.assert(
+  await fc.assert(
     fc.property(entriesArb, fc.array(planArb, { maxLength: 40 }), (entries, plans) => {
       const log = formedCluster();
       const kept = new Map<string, Page>();
@@ -200,8 +200,8 @@ it('adds up from its incremental checkpoints to its whole state, over restarts',
   );
 });
 
-it('executes a request once, however often it comes', () => {
-  fc.assert(
+it('executes a request once, however often it comes', async () => {
+  await fc.assert(
     fc.property(fc.array(commandArb, { maxLength: 20 }), fc.array(fc.nat(19)), (commands, repeats) => {
       const requests = commands
         .filter(

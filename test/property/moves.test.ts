@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { groupId, type QueueId } from '../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
@@ -101,10 +101,10 @@ class Runner {
   }
 }
 
-it('replicas that were restored at any time, or store changes only, are equal while queues leave and come back', () => {
+it('replicas that were restored at any time, or store changes only, are equal while queues leave and come back', async () => {
   let moved = 0;
   const history = fc.array(stepArb.map(movable), { minLength: 4, maxLength: 25, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(history, fc.array(fc.nat(3), { minLength: 25, maxLength: 25 }), (steps, follows) => {
       const runner = new Runner();
       for (const [i, step] of steps.entries()) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { consumerId } from '../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
@@ -200,8 +200,8 @@ class Deploys {
 const nameOf = (release: number): string =>
   release < 0 ? 'worker' : `worker@${RELEASES[release]!.replace(/^2$/, 'v2')}`;
 
-it('a job reaches no worker without its release, and all jobs are done when there is one, whatever happened before', () => {
-  fc.assert(
+it('a job reaches no worker without its release, and all jobs are done when there is one, whatever happened before', async () => {
+  await fc.assert(
     fc.property(configArb, fc.array(stepArb, { minLength: 1, maxLength: 60, size: 'max' }), (config, steps) => {
       const { maxPriority, ...others } = config;
       const grouped = others.groupHeader === undefined || maxPriority !== undefined ? {} : others;
@@ -215,7 +215,7 @@ it('a job reaches no worker without its release, and all jobs are done when ther
       for (const step of steps) deploys.do(step);
       for (const worker of [...deploys.workers.keys()]) deploys.do({ do: 'end', which: worker });
       deploys.do({ do: 'start', release: RELEASES.length - 1, prefetch: 1 });
-      for (let waits = 0; deploys.left > 0; ) {
+      for (let waits = 0; deploys.left > 0;) {
         if (deploys.held.length === 0) {
           deploys.wait(MINUTE_MS);
           expect(++waits).toBeLessThan(200);

@@ -1,5 +1,5 @@
 import { create, type DescField, type DescMessage, fromBinary, ScalarType, toBinary } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { JobsRequestSchema, JobsResponseSchema } from '../../src/gen/warren/v1/broker_pb.ts';
 import { plainCodec } from '../../src/grpc-wire/plain-wire.ts';
@@ -26,9 +26,9 @@ const messagesOf = (desc: DescMessage) =>
 
 it.each<DescMessage>([JobsRequestSchema, JobsResponseSchema])(
   'writes and reads $name as the library does, also damaged',
-  desc => {
+  async desc => {
     const { encode, decode } = plainCodec(desc);
-    fc.assert(
+    await fc.assert(
       fc.property(messagesOf(desc), fc.nat(), fc.nat(255), (message, at, byte) => {
         expect(fromBinary(desc, new Uint8Array(encode(message)))).toEqual(message);
         const bytes = toBinary(desc, message);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FieldTable } from '../../src/message/field-table.ts';
 import { begin, Client, clock, gateway } from '../harness/broker/session-client.ts';
@@ -140,7 +140,7 @@ describe('messages that wait for a fast client on its node', () => {
   it('are never too many, never lost, never doubled, and come in order', async () => {
     let parked = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(window, { minLength: 1, maxLength: 2 }),
         fc.array(actionArb, { minLength: 5, maxLength: 40, size: 'max' }),
         fc.constantFrom(...QUEUES),

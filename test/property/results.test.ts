@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Digest } from '../../src/lib/digest.ts';
 import { NOTES, type NoteKind, ResultMode, TRACKED_ID } from '../../src/message/message-block.ts';
@@ -80,8 +80,8 @@ const answersOf = ({ machine }: ShardDriver) =>
     machine.resultOf(QUEUE, idOf(i + 1)),
   ]);
 
-it('results and notes are the same in a replica that was restored after each entry', () => {
-  fc.assert(
+it('results and notes are the same in a replica that was restored after each entry', async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60 }), actions => {
       const drivers = [new ShardDriver(), new ShardDriver()] as const;
       for (const driver of drivers) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Router } from '../../src/broker/routing/router.ts';
 import type { Topology } from '../../src/broker/topology/topology.ts';
@@ -222,9 +222,9 @@ function changed(topology: Topology, naive: NaiveTopology, change: Change): Naiv
   }
 }
 
-it('routes as the specification says, whatever is declared, bound, unbound and deleted in between', () => {
+it('routes as the specification says, whatever is declared, bound, unbound and deleted in between', async () => {
   const system = SYSTEM.map(([name, type]) => [name, { type, autoDelete: false, alternate: null }] as const);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(stepArb, { maxLength: 60 }), steps => {
       const { topology } = emptyTopology();
       for (const queue of QUEUES) declareQueueIn(topology, queue);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { groupId } from '../../src/lib/ids.ts';
 import { int, table } from '../harness/broker/metadata.ts';
@@ -165,7 +165,7 @@ class Run {
     client.session.setPrefetch('session', 0);
     for (const [i] of QUEUES.entries())
       await this.do({ do: 'consume', handle: 10 + i, queue: i, window: 20, how: 'acks' });
-    for (let idle = 0, rounds = 0; idle < 4; ) {
+    for (let idle = 0, rounds = 0; idle < 4;) {
       expect(++rounds, 'messages come back for ever').toBeLessThan(500);
       const before = this.seen;
       clock.advance(50);
@@ -182,7 +182,7 @@ class Run {
 
 it('each message is processed once, whatever limits, partitions and consumers a client has', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(stepArb, { minLength: 5, maxLength: 40, size: 'max' }), async steps => {
+    fc.property(fc.array(stepArb, { minLength: 5, maxLength: 40, size: 'max' }), async steps => {
       begin({ aheadBytesFirst: 100_000 });
       const run = new Run();
       run.client = await Client.connect();

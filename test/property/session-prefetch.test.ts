@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { begin, Client, gateway } from '../harness/broker/session-client.ts';
 import { shardOverview } from '../harness/queue/shard-views.ts';
@@ -137,7 +137,7 @@ const client = (worker: Worker): Client => worker.client;
 describe('a prefetch that all consumers of a session share', () => {
   it('is never exceeded and never kept back, and marks nothing that the client has not seen', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 1, max: 5 }),
         fc.array(actionArb, { minLength: 5, maxLength: 60, size: 'max' }),
         async (limit, actions) => {

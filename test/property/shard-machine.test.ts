@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { digestOf } from '../../src/lib/digest.ts';
 import { TRACKED_ID } from '../../src/message/message-block.ts';
@@ -46,8 +46,8 @@ const entry = (...actions: object[]): Step => ({
 });
 
 describe('a shard under any history of commands', () => {
-  it('does what a naive model does, and conserves messages after every command', () => {
-    fc.assert(
+  it('does what a naive model does, and conserves messages after every command', async () => {
+    await fc.assert(
       fc.property(historyArb, history => {
         runAll(history);
       }),
@@ -55,8 +55,8 @@ describe('a shard under any history of commands', () => {
     );
   });
 
-  it('does the same in small steps', () => {
-    fc.assert(
+  it('does the same in small steps', async () => {
+    await fc.assert(
       fc.property(historyArb, sharesArb, (history, shares) => {
         runAll(history, shares);
       }),
@@ -64,8 +64,8 @@ describe('a shard under any history of commands', () => {
     );
   });
 
-  it('gives equal bytes on two replicas', () => {
-    fc.assert(
+  it('gives equal bytes on two replicas', async () => {
+    await fc.assert(
       fc.property(historyArb, sharesArb, (history, shares) => {
         const { driver } = runAll(history, shares);
         const other = newMachine(shares);
@@ -76,8 +76,8 @@ describe('a shard under any history of commands', () => {
     );
   });
 
-  it('continues from a checkpoint at any entry as if it had never stopped', () => {
-    fc.assert(
+  it('continues from a checkpoint at any entry as if it had never stopped', async () => {
+    await fc.assert(
       fc.property(historyArb, sharesArb, (history, shares) => {
         const { driver } = runAll(history, shares);
         const straight = newMachine(shares);
@@ -97,11 +97,11 @@ describe('a shard under any history of commands', () => {
     );
   });
 
-  it('keeps incremental checkpoints equal to the state at their cut, however slowly they are written', () => {
+  it('keeps incremental checkpoints equal to the state at their cut, however slowly they are written', async () => {
     const pacesArb = fc.array(fc.record({ pages: fc.nat({ max: 3 }), isAbandoned: fc.nat({ max: 4 }) }), {
       minLength: 1,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(historyArb, pacesArb, (history, paces) => {
         const { driver } = runAll(history);
         const machine = newMachine();
@@ -208,9 +208,9 @@ describe('work in steps', () => {
     expect(ready.map(({ notes }) => notes.progress !== undefined)).toEqual([false, true]);
   });
 
-  it('is found again by a replica that restarts in the midst of it', () => {
+  it('is found again by a replica that restarts in the midst of it', async () => {
     const endingArb = fc.constantFrom('release', 'fence', 'purge', 'delete', 'settle', 'return', 'double purge');
-    fc.assert(
+    await fc.assert(
       fc.property(endingArb, fc.integer({ min: 17_000, max: 25_000 }), (ending, count) => {
         const driver = new ShardDriver();
         fill(driver, count, ending);
@@ -234,9 +234,9 @@ describe('work in steps', () => {
 });
 
 describe('bytes from another node', () => {
-  it('are refused as a value, or are a batch that the machine executes soundly', () => {
+  it('are refused as a value, or are a batch that the machine executes soundly', async () => {
     const damageArb = fc.array(fc.record({ at: fc.nat(), value: fc.nat({ max: 255 }) }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(historyArb, damageArb, fc.nat({ max: 20 }), (history, damage, cutOff) => {
         const { driver } = runAll(history);
         const batch = driver.batch(nodeOf({ node: 0 }), [declare(), enqueue('a'), consume(9), settle(0, 9, 1, 1)]);
@@ -251,8 +251,8 @@ describe('bytes from another node', () => {
     );
   });
 
-  it('that are arbitrary never throw at the gateway', () => {
-    fc.assert(
+  it('that are arbitrary never throw at the gateway', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
         expect(typeof checkBatch(bytes).ok).toBe('boolean');
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { groupId, nodeId } from '../../src/lib/ids.ts';
 import { type Random, SeededRandom } from '../../src/lib/random.ts';
@@ -165,7 +165,7 @@ class Transfer {
           const pages: Page[] = [];
           expect(this.follower.generationOf(), 'the old machine is needed until the switch').toBeGreaterThan(0);
           const prepare = async (at: EntryId) => {
-            for (const endMs = this.#nowMs + 2 * (plan.idleMs ?? 0); this.#nowMs < endMs; ) await nextTurn();
+            for (const endMs = this.#nowMs + 2 * (plan.idleMs ?? 0); this.#nowMs < endMs;) await nextTurn();
             this.keptLogThen = this.source.offered !== undefined;
             return () => {
               this.installed = { at, pages };
@@ -249,7 +249,7 @@ const plan: fc.Arbitrary<Plan> = fc.record({
 describe('a snapshot transfer over a link that loses frames and breaks', () => {
   it('ends with everything the leader has, and holds nothing afterwards', async () => {
     await fc.assert(
-      fc.asyncProperty(plan, async one => {
+      fc.property(plan, async one => {
         const transfer = new Transfer(one);
         const { leader, follower } = transfer;
         await transfer.run();

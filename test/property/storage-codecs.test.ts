@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { groupId, nodeId } from '../../src/lib/ids.ts';
 import {
@@ -58,8 +58,8 @@ function encode(fields: RecordFields, payload: Uint8Array): Uint8Array {
 }
 
 describe('a record', () => {
-  it('reads back as it was written, at its own place', () => {
-    fc.assert(
+  it('reads back as it was written, at its own place', async () => {
+    await fc.assert(
       fc.property(fieldsArb, fc.uint8Array({ maxLength: 64 }), (fields, payload) => {
         const bytes = encode(fields, payload);
         const header = readRecordHeader(bytes, 0, fields.segment, fields.position)!;
@@ -69,8 +69,8 @@ describe('a record', () => {
     );
   });
 
-  it('does not pass in another segment or at another position', () => {
-    fc.assert(
+  it('does not pass in another segment or at another position', async () => {
+    await fc.assert(
       fc.property(fieldsArb, uint48, uint32, (fields, segment, position) => {
         fc.pre(segment !== fields.segment || position !== fields.position);
         expect(readRecordHeader(encode(fields, new Uint8Array(3)), 0, segment, position)).toBeUndefined();
@@ -78,8 +78,8 @@ describe('a record', () => {
     );
   });
 
-  it('does not pass with a flipped bit', () => {
-    fc.assert(
+  it('does not pass with a flipped bit', async () => {
+    await fc.assert(
       fc.property(fieldsArb, fc.uint8Array({ maxLength: 64 }), fc.nat(), fc.nat(7), (fields, payload, at, bit) => {
         const bytes = encode(fields, payload);
         const damaged = at % bytes.length;
@@ -92,10 +92,10 @@ describe('a record', () => {
 });
 
 describe("the journal's own payloads", () => {
-  it('state a group as it was', () => {
+  it('state a group as it was', async () => {
     const membership = { voters: [nodeId(1), nodeId(4)], outgoing: [nodeId(2)], learners: [nodeId(9)] };
     const statement = fc.record({ term: uint48, vote: uint32, commit: uint48, damaged: fc.boolean(), at: uint48 });
-    fc.assert(
+    await fc.assert(
       fc.property(statement, uint32, ({ term, vote, commit, damaged, at }, generation) => {
         const group = new GroupLog(groupId(1));
         group.hardState = { term, vote: vote === 0 ? undefined : nodeId(vote), commit };
@@ -107,10 +107,10 @@ describe("the journal's own payloads", () => {
     );
   });
 
-  it('list the segments that are alive, and void records', () => {
+  it('list the segments that are alive, and void records', async () => {
     const summary = fc.record({ number: uint48, end: uint32, indexPosition: uint32 });
     const range = fc.record({ group: uint32.map(groupId), generation: uint32, from: uint48, to: uint48 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(summary), fc.array(range), (summaries, ranges) => {
         const segments = summaries.map(one => Object.assign(new Segment(one.number), one));
         expect(decodeSegmentHead(encodeSegmentHead(segments))).toEqual(summaries);
@@ -119,12 +119,12 @@ describe("the journal's own payloads", () => {
     );
   });
 
-  it('list every valid record of a segment', () => {
+  it('list every valid record of a segment', async () => {
     const ORDER = ['group', 'generation', 'index', 'term', 'isConfiguration', 'position', 'length'];
     const runs = fc.array(fc.record({ gap: fc.nat(3), term: fc.integer({ min: 1, max: 3 }), isBody: fc.boolean() }), {
       maxLength: 40,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(runs, records => {
         const segment = new Segment(1);
         const group = new GroupLog(groupId(7));
@@ -155,8 +155,8 @@ describe('values and keys in the key-value store', () => {
   const page = fc.record({ space: uint48, kind: fc.nat(255), number: uint32 });
   const smallGroup = fc.nat(0xffff_fffe).map(groupId);
 
-  it('open only under their own key and undamaged', () => {
-    fc.assert(
+  it('open only under their own key and undamaged', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), fc.uint8Array(), fc.nat(), fc.nat(7), (key, value, at, bit) => {
         const sealed = sealValue(key, value).slice();
         expect(openValue(key, sealed)).toEqual(value);
@@ -167,7 +167,7 @@ describe('values and keys in the key-value store', () => {
     );
   });
 
-  it('hold a manifest', () => {
+  it('hold a manifest', async () => {
     const manifestArb = fc.record({
       number: uint48,
       predecessor: uint48,
@@ -175,7 +175,7 @@ describe('values and keys in the key-value store', () => {
       pageCount: uint32,
       pageSum: uint32,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(manifestArb, smallGroup, uint32, (manifest, group, generation) => {
         const operation = manifestOperation(group, generation, manifest);
         expect(operation.type === 'put' && readManifest(operation.key, operation.value)).toEqual(manifest);
@@ -183,8 +183,8 @@ describe('values and keys in the key-value store', () => {
     );
   });
 
-  it('name pages and stragglers, in the order of their numbers', () => {
-    fc.assert(
+  it('name pages and stragglers, in the order of their numbers', async () => {
+    await fc.assert(
       fc.property(smallGroup, fc.nat(0xffff_fffe), page, page, uint48, (group, generation, a, b, checkpoint) => {
         const key = pageKey(group, generation, a, checkpoint);
         expect(readPageKey(key)).toEqual({ page: a, checkpoint });
@@ -195,7 +195,7 @@ describe('values and keys in the key-value store', () => {
         expect(compare(key, pageKey(group, generation, b, checkpoint))).toBe(Math.sign(order));
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(smallGroup, uint48, uint32, (group, index, position) => {
         expect(readStragglerKey(stragglerKey(group, index, position))).toEqual({ group, index, position });
       }),

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { type ConnectOptions, connect, type Job, type JobSettings } from '../../src/client/client.ts';
@@ -130,7 +130,7 @@ it(`each job of a service ends, runs again only with a cause, and each wait gets
     steps: fc.constantFrom(0, 0, 0, 1, 1, 1, 2, 3, 40),
     value: fc.constantFrom(...VALUES),
   });
-  const kinds = fc.sample(kind, {
+  const kinds = await fc.sample(kind, {
     seed: FIRST_SEED,
     numRuns: 97,
   });
@@ -178,10 +178,12 @@ it(`each job of a service ends, runs again only with a cause, and each wait gets
       await old.stop({ timeoutMs: 20_000 });
     },
   ];
-  for (const fault of fc.sample(fc.shuffledSubarray(faults, { minLength: faults.length }), {
-    seed: FIRST_SEED,
-    numRuns: 1,
-  })[0]!) {
+  for (const fault of (
+    await fc.sample(fc.shuffledSubarray(faults, { minLength: faults.length }), {
+      seed: FIRST_SEED,
+      numRuns: 1,
+    })
+  )[0]!) {
     await delay(2_000);
     await fault();
   }

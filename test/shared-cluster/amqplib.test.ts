@@ -291,7 +291,7 @@ describe('sockets that speak no AMQP', () => {
     new Promise(resolve => {
       const socket = connectSocket(port, '127.0.0.1', () => socket.write(bytes));
       const chunks: Buffer[] = [];
-      socket.on('data', chunk => chunks.push(chunk));
+      socket.on('data', (chunk: Buffer) => chunks.push(chunk));
       socket.on('close', () => resolve(Buffer.concat(chunks)));
       socket.on('error', () => {});
     });

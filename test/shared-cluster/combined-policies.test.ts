@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConfirmChannel } from 'amqplib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { settingName } from '../../src/broker/policies/policy-keys.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
@@ -91,7 +91,7 @@ describe('the recipes of the manual', () => {
       }
       results.add(JSON.stringify(found.toSorted((a, b) => a.setting.localeCompare(b.setting))));
     };
-    await fc.assert(fc.asyncProperty(fc.shuffledSubarray(ofQueues, { minLength: ofQueues.length }), applies), {
+    await fc.assert(fc.property(fc.shuffledSubarray(ofQueues, { minLength: ofQueues.length }), applies), {
       numRuns: runs(4),
       endOnFailure: true,
     });

@@ -71,7 +71,7 @@ class Player {
   async #say(batch: readonly string[], expected: number): Promise<void> {
     const frames = batch.map(line => spoken(line.slice(2).replaceAll('$', this.#madeUp)));
     this.#clients.get(this.#at)!.send(joined(...frames));
-    for (let heard = 0; heard < expected || recordedFrom !== 0; ) {
+    for (let heard = 0; heard < expected || recordedFrom !== 0;) {
       if (!this.#heard()) {
         const more = [...this.#clients.values()].map(client => client.more());
         if ((await Promise.race([...more, silence()])) === 'silent') return;

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generate, type Packet } from 'mqtt-packet';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Payload } from '../../src/protocols/amqp10/codec/frame-writer.ts';
@@ -220,7 +220,7 @@ async function converseAll(port: number, conversations: readonly Uint8Array[], g
 
 it('MQTT', async () => {
   const { mqtt } = cluster.ports[0]!;
-  await converseAll(mqtt, fc.sample(mqttArb, { seed: SEED, numRuns: CONVERSATIONS }), 4);
+  await converseAll(mqtt, await fc.sample(mqttArb, { seed: SEED, numRuns: CONVERSATIONS }), 4);
   const client = await RawMqttClient.enter(mqtt, { clientId: 'one' });
   client.send({ cmd: 'subscribe', messageId: 1, subscriptions: [{ topic: 'well', qos: 1 }] });
   client.send({ cmd: 'publish', topic: 'well', payload: 'done', qos: 1, messageId: 2 });
@@ -230,7 +230,7 @@ it('MQTT', async () => {
 
 it('STOMP', async () => {
   const { stomp } = cluster.ports[0]!;
-  await converseAll(stomp, fc.sample(stompArb, { seed: SEED, numRuns: CONVERSATIONS }), 120);
+  await converseAll(stomp, await fc.sample(stompArb, { seed: SEED, numRuns: CONVERSATIONS }), 120);
   const client = await RawStompClient.enter(stomp);
   client.send('SUBSCRIBE', { destination: '/queue/well', id: 1 });
   client.send('SEND', { destination: '/queue/well' }, 'done');
@@ -240,7 +240,7 @@ it('STOMP', async () => {
 
 it('AMQP 1.0', async () => {
   const { amqp } = cluster.ports[0]!;
-  await converseAll(amqp, fc.sample(amqp10Arb, { seed: SEED, numRuns: CONVERSATIONS }), 340);
+  await converseAll(amqp, await fc.sample(amqp10Arb, { seed: SEED, numRuns: CONVERSATIONS }), 340);
   const client = await RheaClient.connect(amqp);
   const receiver = await client.receiver({ source: { dynamic: true } } as object);
   await (await client.sender(receiver.link.source.address)).send({ body: 'done' });

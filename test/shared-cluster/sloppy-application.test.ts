@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect, PermanentError, WarrenError } from '../../src/client/client.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
@@ -23,7 +23,8 @@ const anyCall = fc.oneof(
   ),
 );
 const step = fc.record({ call: anyCall, body, options: publishOptions, cut: fc.nat(30) });
-type Call = typeof anyCall extends fc.Arbitrary<infer Value> ? Value : never;
+type ValueOf<Values> = Values extends fc.Arbitrary<infer Value> ? Value : never;
+type Call = ValueOf<typeof anyCall>;
 
 const endsClient = ({ target, name }: Call): boolean => target === 'warren' && ['stop', 'close'].includes(name);
 /** The calls that wait for messages or jobs, at the latest until the client is closed. */
@@ -84,7 +85,7 @@ it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', as
     pending.delete(text);
   };
 
-  const steps = fc.sample(step, { seed, numRuns: 100, unbiased: true });
+  const steps = await fc.sample<ValueOf<typeof step>>(step, { seed, numRuns: 100, plugins: [fc.unbiased()] });
   const confirmed: string[] = [];
   const publishes: Promise<unknown>[] = [];
   for (const [i, { call, body, options, cut }] of steps.entries()) {
@@ -120,13 +121,15 @@ it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', as
 });
 
 it.each(seeds(5))('connect settles with any options (SEED=%i)', async seed => {
-  const attempts = fc.sample(connectOptions, { seed, numRuns: 30, unbiased: true }).map(async options => {
-    // The port has no TLS, so such a client tries until its time is over.
-    const given = Object(options).tls ? { ...Object(options), timeoutMs: 100, onError() {} } : options;
-    await connect(`127.0.0.1:${cluster.ports[0]!.grpc}`, given).then(
-      warren => warren.close(),
-      error => expect(error).toBeInstanceOf(WarrenError),
-    );
-  });
+  const attempts = (await fc.sample(connectOptions, { seed, numRuns: 30, plugins: [fc.unbiased()] })).map(
+    async options => {
+      // The port has no TLS, so such a client tries until its time is over.
+      const given = Object(options).tls ? { ...Object(options), timeoutMs: 100, onError() {} } : options;
+      await connect(`127.0.0.1:${cluster.ports[0]!.grpc}`, given).then(
+        warren => warren.close(),
+        error => expect(error).toBeInstanceOf(WarrenError),
+      );
+    },
+  );
   await Promise.all(attempts);
 });

@@ -40,7 +40,7 @@ export async function runCommand(
   const hasPassed = child.exitCode === 0;
   let left = processesOf(child.pid!, mark, []);
   for (const pid of left) signal(pid, 'SIGTERM');
-  for (const endMs = performance.now() + CLEANING_MS; left.length > 0 && performance.now() < endMs; ) {
+  for (const endMs = performance.now() + CLEANING_MS; left.length > 0 && performance.now() < endMs;) {
     await sleep(100);
     left = processesOf(child.pid!, mark, left);
   }

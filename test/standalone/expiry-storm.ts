@@ -51,7 +51,7 @@ async function storm(cluster: DevCluster): Promise<Criterion[]> {
   await channel.assertQueue('waiting', { durable: true, deadLetterExchange: '', deadLetterRoutingKey: 'dead' });
   const memory = new MemoryWatch(cluster);
   const endMs = nowMs() + (MESSAGES / PUBLISHED_PER_SECOND_MIN) * 1_000 + MARGIN_MS;
-  for (let sent = 0; sent < MESSAGES; ) {
+  for (let sent = 0; sent < MESSAGES;) {
     for (const until = Math.min(sent + BATCH, MESSAGES); sent < until; sent++) {
       channel.sendToQueue('waiting', BODY, { persistent: true, expiration: Math.max(1, Math.round(endMs - nowMs())) });
     }

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { connect as connectSocket } from 'node:net';
 import { parseArgs } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { joined } from '../harness/clients/amqp-client.ts';
 import { HELLO_BYTES } from '../harness/clients/raw-amqp-client.ts';
 import { streamConversationArb } from '../harness/clients/stream-arbitraries.ts';
@@ -103,7 +103,7 @@ async function sendAll(node: ClusterNode, count: number, seed: number): Promise<
   let sent = 0;
   const worker = async (number: number): Promise<void> => {
     for (let round = 0; sent < count; round++) {
-      const inputs = fc.sample(CONVERSATIONS, { seed: seed + number * 1_000_003 + round, numRuns: SAMPLES });
+      const inputs = await fc.sample(CONVERSATIONS, { seed: seed + number * 1_000_003 + round, numRuns: SAMPLES });
       for (const input of inputs) {
         if (sent >= count) return;
         if (++sent % 10_000 === 0) progress(`${sent} sent, ${residentMiB(pid).toFixed(0)} MiB`);

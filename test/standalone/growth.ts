@@ -43,7 +43,7 @@ await runAcceptance(`${PORTIONS} portions of ${REPETITIONS} repetitions of each 
 
 async function growthOf({ name, once }: Churn, pid: number): Promise<Criterion> {
   const held: number[] = [];
-  for (let number = 0; held.length <= PORTIONS; ) {
+  for (let number = 0; held.length <= PORTIONS;) {
     for (const end = number + REPETITIONS; number < end; number += AT_ONCE) {
       await Promise.all(Array.from({ length: AT_ONCE }, (_, i) => once(number + i)));
     }

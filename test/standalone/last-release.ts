@@ -60,12 +60,13 @@ async function start(name: string, commit: string | undefined): Promise<Side> {
 
 async function check<One extends { readonly text: string }>(
   kind: string,
-  all: Iterable<One>,
+  all: Iterable<One> | AsyncIterable<One>,
   compare: (one: One) => Promise<readonly string[] | undefined>,
   part = share,
   parallel = PARALLEL,
 ): Promise<Criterion> {
-  const chosen = [...all].filter(({ text }) => random.next() < part && only.test(text));
+  const chosen: One[] = [];
+  for await (const one of all) if (random.next() < part && only.test(one.text)) chosen.push(one);
   progress(`${kind}: ${chosen.length} calls`);
   const [waiting, before] = [chosen.values(), compared];
   const work = async (): Promise<void> => {

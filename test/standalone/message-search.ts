@@ -43,7 +43,7 @@ async function search(cluster: DevCluster): Promise<Criterion[]> {
   const client = await connect(cluster.url(node!.name));
   const channel = await client.createConfirmChannel();
   await channel.assertQueue('failed', { durable: true });
-  for (let sent = 0; sent < MESSAGES; ) {
+  for (let sent = 0; sent < MESSAGES;) {
     for (const until = Math.min(sent + BATCH, MESSAGES); sent < until; sent++) {
       channel.sendToQueue('failed', BODY, {
         persistent: true,

@@ -92,7 +92,7 @@ function open(port: number, clientId: string, clean: boolean, hasSubscription: b
   return new Promise((resolve, reject) => {
     let missing = hasSubscription ? 9 : 4;
     socket.on('error', reject);
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       missing -= chunk.length;
       if (missing <= 0) resolve(socket);
     });
@@ -175,7 +175,7 @@ function publish(socket: Socket): Promise<void> {
       socket.write(batch);
     };
     socket.removeAllListeners('data');
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       answeredBytes += chunk.length;
       if (answeredBytes === MESSAGES * 4) resolve();
       else fill();
@@ -192,7 +192,7 @@ function receive(socket: Socket): Promise<void> {
   let received = 0;
   return new Promise(resolve => {
     socket.removeAllListeners('data');
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       rest = Buffer.concat([rest, chunk]);
       const count = Math.floor(rest.length / size);
       const answers = Buffer.alloc(4 * count);

@@ -80,7 +80,7 @@ async function repeat(mutant: Quarry, find: Find): Promise<Find | undefined> {
 }
 
 async function searchSeed(mutant: Quarry): Promise<Find | undefined> {
-  for (let seed = first; seed < first + mutant.runsMax; ) {
+  for (let seed = first; seed < first + mutant.runsMax;) {
     const { runs, violation, seconds } = await hunt.search(mutant, seed, first + mutant.runsMax - seed);
     const found = violation && { seed: violation.number, seconds };
     const find = ifQuick(mutant, found !== undefined && runs > 1 ? await repeat(mutant, found) : found);

@@ -53,7 +53,7 @@ async function storm(cluster: DevCluster): Promise<Criterion[]> {
   const without = await rateOf(probe);
   const memory = new MemoryWatch(cluster);
   const dueMs = Date.now() + (MESSAGES / PUBLISHED_PER_SECOND_MIN) * 1_000 + 20_000;
-  for (let sent = 0; sent < MESSAGES; ) {
+  for (let sent = 0; sent < MESSAGES;) {
     for (const until = Math.min(sent + BATCH, MESSAGES); sent < until; sent++) {
       const time = sent < DUE ? dueMs + Math.floor((sent / DUE) * 1_000) : dueMs + LATER_MS + sent;
       channel.sendToQueue('resting', BODY, { persistent: true, headers: { 'x-opt-delivery-time': time } });

@@ -39,7 +39,7 @@ let repeated = `--seed ${first}`;
 
 /** Returns the checker that has found a violation. */
 async function witnessOf(seed: number): Promise<string | undefined> {
-  const report = await simulate(runOf(seed, undefined));
+  const report = await simulate(await runOf(seed, undefined));
   tally.count(report);
   if (report.violation !== undefined) {
     progress(`${report.violation.message}\nThis finds a shorter history: npm run long -- simulate --shrink ${seed}`);

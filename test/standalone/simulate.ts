@@ -67,7 +67,7 @@ function firstNumber(): number {
 }
 
 async function replay(file: string): Promise<number> {
-  const run = readKeptRun(file, readFileSync(file, 'utf8'));
+  const run = await readKeptRun(file, readFileSync(file, 'utf8'));
   const report = await simulate(run, { keepTrace: values.trace });
   console.log(values.trace || report.violation ? describeFailure(report) : describePlan(run.plan));
   console.log(`trace ${report.traceHash}, ${report.occurrences} occurrences, ${Math.round(report.virtualMs)} ms`);
@@ -76,7 +76,7 @@ async function replay(file: string): Promise<number> {
 
 /** Writes the failed run to a file, as small as it gets, and says how to see it again. */
 async function keep(number: number): Promise<void> {
-  const run = values['no-shrink'] ? runOf(number, swarm) : await smallest(runOf(number, swarm));
+  const run = values['no-shrink'] ? await runOf(number, swarm) : await smallest(await runOf(number, swarm));
   const report = await simulate(run);
   mkdirSync(values.failures, { recursive: true });
   const file = join(values.failures, `run-${number}.json`);

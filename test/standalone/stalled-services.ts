@@ -111,7 +111,7 @@ async function standstills(cluster: ServerCluster): Promise<string[]> {
 async function run(cluster: ServerCluster, publishOne: () => Promise<void>): Promise<Criterion[]> {
   let slowestSeconds = 0;
   const reported: string[] = [];
-  for (let faults = 0; faults < FAULTS; ) {
+  for (let faults = 0; faults < FAULTS;) {
     let isFaulty = true;
     const publishing = (async () => {
       for (; isFaulty; await delay(PUBLISH_MS)) await publishOne();

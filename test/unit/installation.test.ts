@@ -96,7 +96,12 @@ describe('the program', () => {
 describe('the versions of Node.js that the manual names', () => {
   const read = (file: string): string => readFileSync(join(root, file), 'utf8');
   const { packages } = JSON.parse(read('package-lock.json')) as {
-    packages: Record<string, { dev?: boolean; optional?: boolean; os?: string[]; engines?: { node?: string } }>;
+    packages: Record<
+      string,
+      { dev?: boolean; optional?: boolean; os?: string[]; engines?: { node?: string } } & Partial<
+        Record<'dependencies' | 'optionalDependencies', object>
+      >
+    >;
   };
   /** The least versions in the line of a document that has these words. */
   const versionsIn = (file: string, words: string): string[] =>
@@ -116,8 +121,17 @@ describe('the versions of Node.js that the manual names', () => {
       .map(([name]) => name);
 
   it('fit each tool of the build', () => {
-    expect(unfit(building!, true)).toEqual([]);
+    const tools = new Set(['node_modules/vite', 'node_modules/typescript']);
+    for (const tool of tools)
+      for (const name of Object.keys({ ...packages[tool]!.dependencies, ...packages[tool]!.optionalDependencies }))
+        tools.add([`${tool}/node_modules/${name}`, `node_modules/${name}`].find(path => path in packages) ?? tool);
+    expect(tools).toContain('node_modules/rolldown');
+    expect(unfit(building!, true).filter(name => tools.has(name))).toEqual([]);
     expect(unfit(running!, true)).toContain('node_modules/vite');
+  });
+
+  it('fit the tools of the tests from 24 on', () => {
+    expect(unfit([], true)).toEqual([]);
   });
 
   it('fit each package that the program needs, and are those of package.json', () => {

@@ -55,7 +55,7 @@ function attachedClient(): ShardClient {
 /** A queue with more messages than one entry may settle or hand out. */
 function withBacklog(driver: ShardDriver): ShardDriver {
   const countMax = Math.max(STEP_SHARES.deliveries, STEP_SHARES.settlements) + 10;
-  for (let count = 0; count < countMax; ) {
+  for (let count = 0; count < countMax;) {
     const batch = Array.from({ length: 1_000 }, () => enqueue('m'));
     driver.run(BOB, ...batch);
     count += batch.length;

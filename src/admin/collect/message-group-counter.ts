@@ -86,7 +86,7 @@ export class MessageGroupCounter {
 
   async #inSlices(steps: Generator<void, MessageGroupLengths | undefined>): Promise<MessageGroupLengths | undefined> {
     const { clock, nextTurn } = this.#deps;
-    for (let sinceMs = clock.monotonicMs(); ; ) {
+    for (let sinceMs = clock.monotonicMs(); ;) {
       const { done, value } = steps.next();
       if (done) return value;
       if (clock.monotonicMs() - sinceMs < SLICE_MS) continue;

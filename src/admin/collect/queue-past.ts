@@ -52,7 +52,7 @@ export class QueuePast {
   }
 
   async #ask(node: NodeId, queues: readonly QueueId[]): Promise<boolean> {
-    for (let at = 0; at < queues.length; ) {
+    for (let at = 0; at < queues.length;) {
       const asked = queues.slice(at, at + QUEUES_MAX);
       const page = (await this.#deps.calls.call(node, 'queue-past', asked)) as SamplesPage | undefined;
       if (page === undefined) return false;

@@ -91,7 +91,7 @@ export class AuditList {
   async #read(range: StreamRange, search: AuditSearch): Promise<Result<FoundEvent[]>> {
     const found: FoundEvent[] = [];
     const isWanted = matcher(search);
-    for (let { first } = range; first < range.end; ) {
+    for (let { first } = range; first < range.end;) {
       const request = {
         first,
         end: range.end,

@@ -92,7 +92,7 @@ export class HistoryScan {
 
   async #read({ first, end }: StreamRange, search: MessageSearch, bytesMax = 0): Promise<QueuedMessageRow[]> {
     const rows: QueuedMessageRow[] = [];
-    for (let next = Math.max(0, first); next < end && this.#control.mayGoOn(); ) {
+    for (let next = Math.max(0, first); next < end && this.#control.mayGoOn();) {
       const request = { first: next, end, search, countMax: PAGE_MESSAGES, bytesMax, isCount: false };
       const page = await leaderAnswer(this.#deps, 'stream-page', this.#history, request);
       if (page.ok) rows.push(...page.value.rows);

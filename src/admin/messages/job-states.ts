@@ -55,7 +55,7 @@ type Page = ValueOf<typeof PAGES>;
 /** Reads the pages of a queue. The results come last, because a job has its result before it ends. */
 export async function* readJobStates(deps: AskingDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
   for (const kind of ['ends', 'attempts', 'marks', 'results'] as const) {
-    for (let from: number | undefined = 0; from !== undefined; ) {
+    for (let from: number | undefined = 0; from !== undefined;) {
       const request: JobStatesRequest = { kind, from };
       const page: Result<JobStatePage> = await leaderAnswer(deps, 'job-states', queue, request, TRIES_MAX);
       if (!page.ok) {

@@ -36,7 +36,7 @@ export class LeftDeadLetters {
   ): Promise<Result<{ readonly rows: readonly LeftDeadLetterRow[]; readonly isWhole: boolean }>> {
     const rows: LeftDeadLetterRow[] = [];
     for (const home of this.#deps.questions.homes()) {
-      for (let from: QueueId | undefined = queueId(0); from !== undefined; ) {
+      for (let from: QueueId | undefined = queueId(0); from !== undefined;) {
         const page: Result<LeftDeadLetterPage> = await this.#page(home, from);
         if (!page.ok) return page;
         rows.push(...page.value.rows.filter(isWanted));

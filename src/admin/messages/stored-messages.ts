@@ -159,7 +159,7 @@ export class BackupReader {
 
   async *#restOf(queue: QueueRecord, message: QueuedMessageRow): AsyncGenerator<Result<StoredPiece>> {
     const { priority, position } = message;
-    for (let through = message.block.length; through < message.length; ) {
+    for (let through = message.block.length; through < message.length;) {
       const request = { from: { priority, position }, countMax: 1, skip: through, bytesMax: PIECE_BYTES };
       const page = await leaderAnswer(this.#deps, 'messages', queue, request, TRIES_MAX);
       const row = page.ok ? page.value.rows[0] : undefined;
@@ -350,7 +350,7 @@ async function* readIds(deps: BackupReaderDependencies, queue: QueueRecord): Asy
   };
   for (let round = 0; round < ID_ROUNDS_MAX; round++) {
     const before = places();
-    for (let from: number | undefined = 0; from !== undefined; ) {
+    for (let from: number | undefined = 0; from !== undefined;) {
       const page: Result<KnownIdPage> = await leaderAnswer(deps, 'known-ids', queue, { from }, TRIES_MAX);
       if (!page.ok) {
         yield page;
@@ -391,7 +391,7 @@ async function* readDeadLetters(
         const place = backupLocationOf(rows[0]!);
         yield { ok: true, value: { place, pieces: rows.map(firstPieceOf) } };
         const { queue, number, length, block } = rows.at(-1)!;
-        for (let through = block.length; through < length; ) {
+        for (let through = block.length; through < length;) {
           const wanted = { from: { queue, number }, countMax: 1, skip: through };
           const next = await leaderAnswer(deps, 'letters', { home }, wanted, TRIES_MAX);
           if (!next.ok) {

@@ -26,12 +26,7 @@ export interface Matched {
 
 /** `operator`: a command has set it for this queue. `queue type`: queues of this type have it without an argument. */
 export type SettingSource =
-  | 'argument'
-  | (typeof POLICY_KINDS)[PolicyComponent]
-  | 'operator'
-  | 'queue type'
-  | 'job settings'
-  | 'job defaults';
+  'argument' | (typeof POLICY_KINDS)[PolicyComponent] | 'operator' | 'queue type' | 'job settings' | 'job defaults';
 
 /** A setting in a policy. The key has no `x-`. */
 export interface Setting {

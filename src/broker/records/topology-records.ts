@@ -18,8 +18,7 @@ export interface ConnectionOwner extends NodeStart {
  * which they end.
  */
 export type QueueHome =
-  | { readonly kind: 'shard'; readonly group: GroupId }
-  | ({ readonly kind: 'volatile' } & NodeStart);
+  { readonly kind: 'shard'; readonly group: GroupId } | ({ readonly kind: 'volatile' } & NodeStart);
 
 /** A change of the number of partitions while the queue is in use (R34). */
 export interface PartitionChange {

@@ -144,7 +144,7 @@ async function settle(
   watch: (forMs: number, isDone: () => boolean) => Promise<void>,
 ): Promise<void> {
   const left = (): number => publishers.reduce((sum, { unconfirmed }) => sum + unconfirmed, isRead ? tally.unread : 0);
-  for (let before = Number.POSITIVE_INFINITY; left() > 0 && left() < before; ) {
+  for (let before = Number.POSITIVE_INFINITY; left() > 0 && left() < before;) {
     before = left();
     await watch(STALL_TIMEOUT_MS, () => left() === 0);
   }

@@ -6,15 +6,7 @@ import { invalid, messageOf } from './errors.ts';
 
 /** The value of a header or an argument. Whole numbers are sent as integers, and a `Date` as a timestamp in whole seconds. */
 export type Value =
-  | string
-  | number
-  | bigint
-  | boolean
-  | null
-  | Date
-  | Uint8Array
-  | readonly Value[]
-  | { readonly [name: string]: Value };
+  string | number | bigint | boolean | null | Date | Uint8Array | readonly Value[] | { readonly [name: string]: Value };
 
 const INT32_MAX = 2 ** 31 - 1;
 /** The maximum depth of tables and arrays. The broker has the same limit. */

@@ -141,7 +141,7 @@ export class BodyReader {
   async read(pieces: readonly BodyPiece[]): Promise<readonly (Uint8Array | undefined)[]> {
     const found = pieces.map(piece => this.#copy(piece));
     const missing = pieces.flatMap((piece, i) => (found[i] === undefined ? [{ piece, i }] : []));
-    for (let next = 0; next < missing.length; ) {
+    for (let next = 0; next < missing.length;) {
       const fits = this.#portion();
       const loads: Promise<void>[] = [];
       for (; next < missing.length && fits(missing[next]!.piece); next++) {

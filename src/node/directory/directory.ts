@@ -181,7 +181,7 @@ export class Directory {
     let fault = '';
     // A server may close an idle connection at the moment of its next use.
     let mayRepeat = true;
-    for (let left = this.config.servers.length; left > 0; ) {
+    for (let left = this.config.servers.length; left > 0;) {
       if (this.#deps.clock.monotonicMs() < this.#pausedUntilMs) throw new NoAnswer(this.#problem!);
       const changes = this.#changes;
       try {

@@ -1,11 +1,11 @@
-import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 
 /** The interval of measurements. Each wakes the process up. */
 const CHECK_EVERY_MS = 100;
 
 /** Measures how long callbacks wait in the event loop, from the first request on. */
 export class LoopDelay {
-  #histogram: IntervalHistogram | undefined;
+  #histogram: ReturnType<typeof monitorEventLoopDelay> | undefined;
 
   /** Returns the 99th percentile since the last call, in seconds. */
   take(): number {

@@ -38,6 +38,9 @@ export async function refusalByPeers(
   );
 }
 
+/** The types of Node.js lack this documented form of `Duplex.from`, and Node.js 20.15 has no `duplexPair`. */
+const duplexOf = (readable: PassThrough, writable: PassThrough): Duplex => Duplex.from({ readable, writable } as never);
+
 /** Performs a handshake in memory, with this node on both sides, so that OpenSSL applies the same rules as on a link. */
 async function handshakeFault(options: SecureContextOptions, host: string): Promise<string | undefined> {
   const [there, back] = [new PassThrough(), new PassThrough()];
@@ -45,10 +48,10 @@ async function handshakeFault(options: SecureContextOptions, host: string): Prom
   const accepted = new Promise<TLSSocket>((resolve, reject) =>
     server.on('secureConnection', resolve).on('tlsClientError', reject),
   );
-  server.emit('connection', Duplex.from({ readable: there, writable: back }));
+  server.emit('connection', duplexOf(there, back));
   const client = connect({
     ...options,
-    socket: Duplex.from({ readable: back, writable: there }),
+    socket: duplexOf(back, there),
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   });

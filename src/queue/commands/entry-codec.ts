@@ -94,13 +94,7 @@ export function readBatchHeader(from: ByteReader): BatchHeader {
 }
 
 export type BatchProblem =
-  | 'too-large'
-  | 'truncated'
-  | 'wrong-length'
-  | 'bad-header'
-  | 'unknown-command'
-  | 'leader-command'
-  | 'bad-command';
+  'too-large' | 'truncated' | 'wrong-length' | 'bad-header' | 'unknown-command' | 'leader-command' | 'bad-command';
 
 /**
  * Checks every length, flag and id of a batch from another node. The machine relies on this check, and treats damage in a committed entry

@@ -38,7 +38,7 @@ export class AscendingPositions implements SortedPositions {
   #dropStale(): void {
     const all = this.#positions;
     this.#positions = new ReturnedPositions();
-    for (let last = -1; all.size > 0; ) {
+    for (let last = -1; all.size > 0;) {
       const position = all.pop();
       if (position !== last && this.#isHere(position)) this.#positions.push(position);
       last = position;

@@ -172,7 +172,7 @@ export class TurnList extends GroupedList {
   /** Restores the offers of each group, when all messages have their states. */
   restoreOffers(): void {
     for (const turn of this.messageGroups) {
-      for (let next = this.nextOf(turn); turn.offered.length < this.roomOf(turn) && this.isOpen(turn, next); ) {
+      for (let next = this.nextOf(turn); turn.offered.length < this.roomOf(turn) && this.isOpen(turn, next);) {
         this.offer(turn, next);
         next = this.nextOf(turn);
       }

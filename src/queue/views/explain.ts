@@ -40,15 +40,7 @@ export interface IdleConsumer extends ConsumerAddress {
  * `same-id`: a consumer has a message with the same id. `delay`: they are delayed.
  */
 export type WaitReason =
-  | QueueWait
-  | 'shared-limit'
-  | 'no-consumer'
-  | 'consumers'
-  | 'release'
-  | 'group'
-  | 'group-pause'
-  | 'same-id'
-  | 'delay';
+  QueueWait | 'shared-limit' | 'no-consumer' | 'consumers' | 'release' | 'group' | 'group-pause' | 'same-id' | 'delay';
 
 /** Messages that wait for the same reason. */
 export interface WaitingMessages {

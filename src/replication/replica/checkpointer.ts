@@ -163,7 +163,7 @@ export class Checkpointer {
     const bytes = driver.appliedBytes;
     const cut: CheckpointCut = machine.cut('changes', at);
     const writer = store.beginCheckpoint(group, store.generationOf(group), at);
-    for (let pages = cut.nextPages(this.#options.pageBytes); pages.length > 0; ) {
+    for (let pages = cut.nextPages(this.#options.pageBytes); pages.length > 0;) {
       const startMs = monotonicMs();
       await writer.add(pages);
       pages = cut.nextPages(this.#options.pageBytes);

@@ -128,7 +128,7 @@ export class SnapshotWriter {
   }
 
   #put(bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const piece = bytes.subarray(at, at + this.#chunkBytes - this.#bytes);
       Arena.hold(piece);
       this.#pieces.push(piece);

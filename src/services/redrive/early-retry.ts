@@ -82,7 +82,7 @@ export class EarlyRetry extends TaskRun<TakenMessage> {
     const { count = Number.POSITIVE_INFINITY } = this.#request;
     this.worker = { ...worker, done: this.done, passed: passed && { ...passed, isUncertain: this.#isUncertain } };
     let next = passed?.next;
-    for (let isMore = passed === undefined || next !== undefined; isMore && this.done < count; ) {
+    for (let isMore = passed === undefined || next !== undefined; isMore && this.done < count;) {
       const portion = await this.#portionFrom(queue, next, Math.min(PORTION_MAX, count - this.done));
       if (portion === undefined) return;
       next = portion.next;

@@ -157,7 +157,7 @@ export class StreamSource implements PumpSource {
   async #messageOf(row: QueuedMessageRow): Promise<KeptMessage | undefined> {
     const { exchange, routingKey, properties, body } = decodeMessageBlock(row.block);
     const parts = [body];
-    for (let through = row.block.length; through < row.length; ) {
+    for (let through = row.block.length; through < row.length;) {
       const piece = await this.#pieceOf(row, through);
       if (piece === undefined) return undefined;
       parts.push(piece);

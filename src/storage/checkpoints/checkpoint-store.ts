@@ -153,7 +153,7 @@ export class CheckpointStore {
       if (key.startsWith(`${group}/`) && key !== kept) this.#states.delete(key);
     }
     for (const range of otherCheckpoints(group, generation)) {
-      for (let keys = await this.#store.keys(range, DELETED_AT_ONCE); keys.length > 0; ) {
+      for (let keys = await this.#store.keys(range, DELETED_AT_ONCE); keys.length > 0;) {
         await this.#delete(keys, { sync: true });
         keys = await this.#store.keys(range, DELETED_AT_ONCE);
       }

@@ -115,7 +115,7 @@ function entriesOf(block: Buffer): BlockEntry[] | undefined {
   const reader = new Varints(block);
   // The entries are followed by the positions of restart points: keys that share no bytes with their predecessor.
   let restartAt = end;
-  for (let key = NO_KEY; reader.at < end; ) {
+  for (let key = NO_KEY; reader.at < end;) {
     if (restartAt < countAt && block.readUInt32LE(restartAt) === reader.at) [key, restartAt] = [NO_KEY, restartAt + 4];
     const [sharedBytes, ownBytes, valueBytes] = [reader.next(), reader.next(), reader.next()];
     const valueAt = reader.at + ownBytes;

@@ -33,6 +33,6 @@ export function withFile<Result>(path: string, read: (file: number) => Result): 
 export function checkReadable(path: string): void {
   const piece = new Uint8Array(PIECE_BYTES);
   withFile(path, file => {
-    for (let at = 0; readBytes(file, piece, at) === piece.length; ) at += piece.length;
+    for (let at = 0; readBytes(file, piece, at) === piece.length;) at += piece.length;
   });
 }

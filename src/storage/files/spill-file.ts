@@ -30,7 +30,7 @@ export class DiskSpillFile {
       rmSync(this.#path);
     }
     const position = this.#end;
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       done += writeSync(this.#fd, bytes, done, bytes.length - done, position + done);
     }
     this.#end += bytes.length;
@@ -41,7 +41,7 @@ export class DiskSpillFile {
     const fd = this.#fd;
     assert(fd !== undefined && position + length <= this.#end, () => `nothing was spilled at ${position}`);
     const bytes = new Uint8Array(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const read = readSync(fd, bytes, done, length - done, position + done);
       assert(read > 0, 'the spill file is shorter than the data written to it');
       done += read;

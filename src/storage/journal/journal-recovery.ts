@@ -247,7 +247,7 @@ function hasHead(files: JournalFiles, segment: FoundSegment): boolean {
   const reader = readerOf(files, segment);
   const batch = reader.firstBatch;
   if (batch === undefined) return false;
-  for (let position = 0; ; ) {
+  for (let position = 0; ;) {
     const record: ScannedRecord | undefined = reader.recordAt(position) ?? reader.damagedRecordAt(position, batch);
     if (record === undefined || record.header.batch !== batch) return false;
     if (record.header.type === RecordType.batchEnd) return record.header.index === position;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { AccessCommand } from '../../../src/broker/access/access-commands.ts';
 import { HASHINGS } from '../../../src/broker/access/access-records.ts';
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ParameterCommand } from '../../../src/broker/policies/parameter-commands.ts';
 import type { PolicyComponent } from '../../../src/broker/policies/parameter-records.ts';
 import type { Policy } from '../../../src/broker/policies/policy.ts';

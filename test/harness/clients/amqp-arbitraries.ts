@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { utf8Encode } from '../../../src/lib/bytes.ts';
 import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts';
 import type { BasicProperties } from '../../../src/message/properties.ts';

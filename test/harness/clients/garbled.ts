@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 type Damage = readonly [kind: 'set' | 'remove' | 'insert' | 'repeat' | 'end', place: number, value: number];
 

@@ -27,7 +27,7 @@ export function enter(port: number, request: HandshakeRequest): Promise<string> 
     socket.write(new Uint8Array(PROTOCOL_HEADER));
     socket.on('error', () => {});
     socket.on('close', () => resolve('closed'));
-    socket.on('data', bytes => {
+    socket.on('data', (bytes: Buffer) => {
       for (const { method } of readAll(new Uint8Array(bytes))) {
         if (typeof method === 'string') continue;
         const outcome = answer(socket, request, progress, method);

@@ -1,18 +1,22 @@
 // A program with OpenTelemetry's instrumentation for amqplib, as its documentation sets it up.
 // Arguments: the name of the program, the port of a node, the address of the collector, and its task: `publish QUEUE BODY`, or `work QUEUE`.
-const { trace } = require('@opentelemetry/api');
+const { context, propagation, trace } = require('@opentelemetry/api');
+const { AsyncLocalStorageContextManager } = require('@opentelemetry/context-async-hooks');
+const { W3CTraceContextPropagator } = require('@opentelemetry/core');
 const { OTLPTraceExporter } = require('@opentelemetry/exporter-trace-otlp-http');
 const { AmqplibInstrumentation } = require('@opentelemetry/instrumentation-amqplib');
 const { resourceFromAttributes } = require('@opentelemetry/resources');
-const { NodeTracerProvider, SimpleSpanProcessor } = require('@opentelemetry/sdk-trace-node');
+const { SimpleSpanProcessor, TracerProvider } = require('@opentelemetry/sdk-trace');
 
 const [name, port, collector, task, queue, body] = process.argv.slice(2);
 const exporter = new OTLPTraceExporter({ url: `${collector}/v1/traces` });
-const provider = new NodeTracerProvider({
+const provider = new TracerProvider({
   resource: resourceFromAttributes({ 'service.name': name }),
-  spanProcessors: [new SimpleSpanProcessor(exporter)],
+  spanProcessors: [new SimpleSpanProcessor({ exporter })],
 });
-provider.register();
+trace.setGlobalTracerProvider(provider);
+context.setGlobalContextManager(new AsyncLocalStorageContextManager());
+propagation.setGlobalPropagator(new W3CTraceContextPropagator());
 // Changes the library when it is loaded.
 new AmqplibInstrumentation();
 const { connect } = require('amqplib');

@@ -19,7 +19,7 @@ export class RawMqttClient {
       this.#packets.push(packet);
       this.#wake();
     });
-    socket.on('data', chunk => this.#parser.parse(chunk));
+    socket.on('data', (chunk: Buffer) => this.#parser.parse(chunk));
     socket.on('error', () => {});
     socket.on('close', () => {
       this.#isClosed = true;

@@ -1,6 +1,7 @@
 /** Generators for each function of `warren/client`. A function or an option without one fails the type check. */
 import * as otel from '@opentelemetry/api';
-import fc, { type Arbitrary } from 'fast-check';
+import type { Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
 import type * as Client from '../../../src/client/client.ts';
 
 const circle: Record<string, unknown> = {};

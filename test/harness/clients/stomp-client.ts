@@ -22,7 +22,7 @@ export class RawStompClient {
   private constructor(socket: Socket, version: '1.0' | '1.1' | '1.2') {
     this.#socket = socket;
     this.#parser.version = version;
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       this.#parser.push(chunk);
       for (let frame = this.#parser.next(); frame !== undefined; frame = this.#parser.next()) {
         const { command, headers, body } = frame;

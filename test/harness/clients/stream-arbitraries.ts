@@ -1,5 +1,5 @@
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Key, RESPONSE } from '../../../src/protocols/stream/spec.ts';
 import { garbled } from './garbled.ts';
 import { block, data, frame, list, login, map, start, string, u8, u16, u32, u64 } from './stream-client.ts';

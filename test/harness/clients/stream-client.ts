@@ -76,7 +76,7 @@ export class StreamClient {
   constructor(port: number) {
     this.socket = connect({ port, host: '127.0.0.1', noDelay: true });
     this.socket.on('error', () => {});
-    this.socket.on('data', chunk => this.#received(chunk));
+    this.socket.on('data', (chunk: Buffer) => this.#received(chunk));
     this.closed = once(this.socket, 'close').catch(() => {});
     void this.closed.then(() => {
       for (const reply of this.#replies.values()) reply({ code: 0, rest: Buffer.alloc(8) });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts';
 import { type BasicProperties, encodeProperties } from '../../../src/message/properties.ts';
 import type { Method, MethodOf } from '../../../src/protocols/amqp/methods.ts';

@@ -177,7 +177,7 @@ function shown({ type, value }: Typed): unknown {
 
 function sectionsOf(message: Buffer): { readonly body: string } {
   const sections: Record<string, unknown> = { header: {}, annotations: {}, properties: {}, application: {} };
-  for (const reader = new Reader(message); reader.remaining() > 0; ) {
+  for (const reader = new Reader(message); reader.remaining() > 0;) {
     const section = reader.read();
     sections[SECTIONS[Number(section.descriptor!.value) - 0x70]!] = shown(section);
   }
@@ -201,7 +201,7 @@ export class StreamWire {
     this.#onEvent = onEvent;
     this.#answerMaxMs = answerMaxMs;
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {});
-    this.#socket.on('close', () => this.end({ op: 'lost' })).on('data', bytes => this.#received(bytes));
+    this.#socket.on('close', () => this.end({ op: 'lost' })).on('data', (bytes: Buffer) => this.#received(bytes));
   }
 
   /** Resolves with the response, if the frame has one. */

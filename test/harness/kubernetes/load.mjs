@@ -160,7 +160,7 @@ async function beginAmqpJobs() {
     const lost = () => [...sent].filter(id => !done.has(id)).length;
     // A job whose confirm was lost runs, too.
     await pause(2 * JOB_MS);
-    for (const endMs = Date.now() + 90_000; lost() > 0 && Date.now() < endMs; ) await pause(1_000);
+    for (const endMs = Date.now() + 90_000; lost() > 0 && Date.now() < endMs;) await pause(1_000);
     await pause(JOB_MS);
     isEnded = true;
     await Promise.allSettled(current.map(connection => connection.close()));

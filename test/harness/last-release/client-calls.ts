@@ -1,5 +1,6 @@
 import { inspect } from 'node:util';
-import fc, { type Arbitrary } from 'fast-check';
+import type { Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
 import type { Job } from '../../../src/client/client.ts';
 import { CALLS, connectOptions, FIELDS_OF_OPTIONS, WRONG_VALUES } from '../clients/sloppy-calls.ts';
 import type { Call, Scene } from './scene.ts';
@@ -15,29 +16,29 @@ const shown = (value: unknown): string =>
     .replace(/\n\s*at .*/g, '')
     .replace(/\s+/g, ' ');
 
-const draw = <Value>(values: Arbitrary<Value>, seed: number, numRuns: number): Value[] =>
-  fc.sample(values, { seed, numRuns, unbiased: true });
+const draw = <Value>(values: Arbitrary<Value>, seed: number, numRuns: number): Promise<Value[]> =>
+  fc.sample<Value>(values, { seed, numRuns, plugins: [fc.unbiased()] });
 
-const good = (values: Arbitrary<unknown>, seed: number): unknown =>
-  draw(values, seed, 30).find(value => !WRONG_VALUES.includes(value));
+const good = async (values: Arbitrary<unknown>, seed: number): Promise<unknown> =>
+  (await draw(values, seed, 30)).find(value => !WRONG_VALUES.includes(value));
 
-function plain(values: Arbitrary<unknown>): unknown {
+async function plain(values: Arbitrary<unknown>): Promise<unknown> {
   const fields = FIELDS_OF_OPTIONS.get(values);
   if (fields === undefined) return good(values, 1);
   // A schedule is the only thing with a required option.
   return 'every' in fields ? { every: '1h' } : {};
 }
 
-function* argumentLists(parameters: readonly Arbitrary<unknown>[], seed: number): Generator<unknown[]> {
-  const base = parameters.map(plain);
+async function* argumentLists(parameters: readonly Arbitrary<unknown>[], seed: number): AsyncGenerator<unknown[]> {
+  const base = await Promise.all(parameters.map(plain));
   yield base;
   for (const [i, values] of parameters.entries()) {
     for (const value of WRONG_VALUES) yield base.with(i, value);
     for (const [name, field] of Object.entries(FIELDS_OF_OPTIONS.get(values) ?? {}))
-      for (const value of [good(field, seed), ...WRONG_VALUES])
+      for (const value of [await good(field, seed), ...WRONG_VALUES])
         yield base.with(i, { ...Object(base[i]), [name]: value });
   }
-  if (parameters.length > 0) yield* draw(fc.tuple(...parameters), seed, COMBINATIONS);
+  if (parameters.length > 0) yield* await draw(fc.tuple(...parameters), seed, COMBINATIONS);
 }
 
 function targetOf(scene: Scene, target: keyof typeof CALLS): object {
@@ -83,15 +84,15 @@ function* jobCalls(): Generator<Call> {
       };
 }
 
-export function* clientCalls(seed: number): Generator<Call> {
+export async function* clientCalls(seed: number): AsyncGenerator<Call> {
   yield* jobCalls();
   for (const other of ['', undefined, null, NODE]) yield connectCall([NODE, other], {});
   // The port has no TLS.
-  for (const [options] of argumentLists([connectOptions], seed))
+  for await (const [options] of argumentLists([connectOptions], seed))
     if (!Object(options).tls) yield connectCall(NODE, options);
   for (const [target, functions] of Object.entries(CALLS))
     for (const [name, parameters] of Object.entries(functions))
-      for (const args of argumentLists(parameters, seed))
+      for await (const args of argumentLists(parameters, seed))
         yield {
           text: `${target}.${name}(${args.map(shown).join(', ')})`,
           waits: WAITING.includes(name),

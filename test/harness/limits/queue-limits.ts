@@ -29,7 +29,7 @@ class Channel {
 
   /** Returns `basic.ack` if all messages are confirmed, or else the first other answer. */
   async publish(fields: string, count: number, first = 1): Promise<string> {
-    for (let next = first; next < first + count; ) {
+    for (let next = first; next < first + count;) {
       const digits = String(next).length;
       const size = Math.min(BATCH, first + count - next, 10 ** digits - next);
       const message = Buffer.from(spoken(`1 basic.publish ${fields.replace(NUMBER, NUMBER.repeat(digits))} body=1`));
@@ -40,7 +40,7 @@ class Channel {
       this.#client.send(bytes);
       next += size;
       this.#sent += size;
-      for (let line = ''; !line.includes(`deliveryTag=${this.#sent}`); ) {
+      for (let line = ''; !line.includes(`deliveryTag=${this.#sent}`);) {
         line = await this.#client.next();
         if (!line.includes('basic.ack')) return line;
       }

@@ -153,7 +153,7 @@ export async function runBatchJobs(
     await cluster.revive(victim);
   }
   await published;
-  for (let before = -1; before < ledger.finished + ledger.ended && ledger.finished < batches; ) {
+  for (let before = -1; before < ledger.finished + ledger.ended && ledger.finished < batches;) {
     before = ledger.finished + ledger.ended;
     await eventually('another message to be done', () => ledger.finished + ledger.ended > before).catch(() => {});
   }

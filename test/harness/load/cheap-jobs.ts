@@ -97,7 +97,7 @@ export class CheapJobs {
     socket.write(Buffer.concat([HELLO_BYTES, ...methods.map(method => spoken(method))]));
     socket.on('error', () => {});
     let rest = Buffer.alloc(0);
-    return socket.on('data', data => {
+    return socket.on('data', (data: Buffer) => {
       const bytes = Buffer.concat([rest, data]);
       const tags: number[] = [];
       let at = 0;

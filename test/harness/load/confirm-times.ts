@@ -76,7 +76,7 @@ export async function confirmTimesBesideChanges(
   for (let pair = 0; pair < pairs; pair++) {
     for (const phase of [without!, beside!]) {
       others = phase.others;
-      for (const endMs = nowMs() + phaseMs; nowMs() < endMs; ) {
+      for (const endMs = nowMs() + phaseMs; nowMs() < endMs;) {
         const nextMs = nowMs() + everyMs;
         longestMs = 0;
         if (phase === beside) await changeNow();

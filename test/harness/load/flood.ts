@@ -30,7 +30,7 @@ export class Flood {
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true });
     this.#socket.write(new Uint8Array(PROTOCOL_HEADER));
     let rest = new Uint8Array(0);
-    this.#socket.on('data', bytes => {
+    this.#socket.on('data', (bytes: Buffer) => {
       const all = joined(rest, new Uint8Array(bytes));
       const end = endOfFrames(all);
       rest = all.slice(end);

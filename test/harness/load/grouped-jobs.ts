@@ -79,7 +79,7 @@ export async function runGroupedJobs(
   }
   await published;
   progress('all is published');
-  for (let before = -1; before < ledger.done && ledger.done < messages; ) {
+  for (let before = -1; before < ledger.done && ledger.done < messages;) {
     before = ledger.done;
     await eventually('another job to be done', () => ledger.done > before).catch(() => {});
   }

@@ -115,7 +115,7 @@ export async function runMovedJobs(cluster: WarrenCluster, options: MovedJobsOpt
     timeoutMs: 10 * TIMEOUT_MS,
   });
   await stopPublishing();
-  for (let before = -1; before < jobs.done && jobs.done < jobs.published; ) {
+  for (let before = -1; before < jobs.done && jobs.done < jobs.published;) {
     before = jobs.done;
     await eventually('another job to be done', () => jobs.done > before).catch(() => {});
   }

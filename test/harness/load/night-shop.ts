@@ -294,7 +294,7 @@ export class NightShop {
     const all = orders.map(order => `order-${order}`);
     const left = new Set(all);
     const path = at('warren/results/:vhost/:queue', '/', 'jobs');
-    for (let at = 0; at < all.length; ) {
+    for (let at = 0; at < all.length;) {
       const ids = all.slice(at, at + RESULTS_PER_REQUEST);
       const { results, read } = await this.#cluster.ask(client => client.api('POST', path, { ids }));
       for (const { id, payload } of results) if (JSON.parse(payload).status === 'SUCCESS') left.delete(id);

@@ -66,7 +66,7 @@ export async function runRetriedJobs(cluster: DevCluster, options: RetriedJobsOp
   await jobs.consume(await open(cluster, victim));
   progress(`all are published, ${refused} after a refusal; ${jobs.ended} have ended`);
 
-  for (let before = -1; before < jobs.ended && jobs.ended < count; ) {
+  for (let before = -1; before < jobs.ended && jobs.ended < count;) {
     before = jobs.ended;
     await eventually('another job to end', () => jobs.ended > before).catch(() => {});
   }

@@ -181,7 +181,7 @@ export class Course {
 
   async #firstOffset(): Promise<string> {
     type Page = { messages: { position: string }[]; next?: unknown };
-    for (let after: unknown; ; ) {
+    for (let after: unknown; ;) {
       const path = `warren/queues/%/${this.order.victim.queue}/history`;
       const page = await this.#world.operator.ask<Page>('POST', path, { where: { '@id': this.#id }, count: 1, after });
       if (page.messages.length > 0 || page.next === undefined) return page.messages[0]!.position;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FailedAttempt } from '../../../src/message/failure-reason.ts';
 import {
   LASTING,

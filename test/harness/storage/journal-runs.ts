@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { JournalOptions } from '../../../src/storage/journal/journal-work.ts';
 import { type Ending, JournalModel } from './journal-model.ts';
 
@@ -111,9 +111,11 @@ export interface JournalReport {
 
 /** One run of the model with all its faults. At the end, the disk fails to read. */
 export async function runJournal(seed: number): Promise<JournalReport> {
-  const [[run, ending]] = fc.sample(fc.tuple(runArb, endingArb), { seed, numRuns: 1, unbiased: true }) as [
-    [JournalRun, Ending],
-  ];
+  const [[run, ending]] = (await fc.sample(fc.tuple(runArb, endingArb), {
+    seed,
+    numRuns: 1,
+    plugins: [fc.unbiased()],
+  })) as [[JournalRun, Ending]];
   try {
     const model = modelAfter(run);
     model.files.nextSync = 'done';

@@ -18,7 +18,7 @@ export function recordsOf(files: JournalFiles, name: string): RecordHeader[] {
   const { bytes } = files.list().find(one => one.name === name)!;
   const reader = new SegmentReader(files, name, parseFileName(name)!.number, bytes);
   const headers: RecordHeader[] = [];
-  for (let record = reader.recordAt(0); record !== undefined; ) {
+  for (let record = reader.recordAt(0); record !== undefined;) {
     headers.push(record.header);
     record = reader.recordAt(record.header.position + recordBytes(record.header.length));
   }

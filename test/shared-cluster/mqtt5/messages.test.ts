@@ -102,7 +102,7 @@ describe('messages', () => {
     const old: unknown[] = [];
     for (let turn = 1; turn <= 50; turn++) {
       client.send(...states(String(turn)), publish('state/turn', ''));
-      for (let topic: unknown; topic !== 'state/turn'; ) {
+      for (let topic: unknown; topic !== 'state/turn';) {
         const message = await client.next('publish');
         topic = message.topic;
         const value = Number(message.payload);
@@ -263,7 +263,7 @@ describe('messages', () => {
     const publisher = await mqtt.enter('publisher');
     /** Publishes until three messages in a row have reached this number of the reader's subscriptions. */
     const receives = async (expected: number): Promise<void> => {
-      for (let inRow = 0; inRow < 3; ) {
+      for (let inRow = 0; inRow < 3;) {
         publisher.send(publish('secret/1', 'x'), publish('open', 'x'));
         let received = 0;
         while ((await reader.next('publish')).topic !== 'open') received++;

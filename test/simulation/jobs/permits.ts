@@ -17,7 +17,7 @@ export class PermitCarrier {
   /** Gives the permits of one second. `read` lets the workers take what a permit has allowed. */
   async give(second: number, read: () => void): Promise<void> {
     const endMs = (second + 1) * 1_000;
-    for (let nowMs = second * 1_000; nowMs < endMs; ) {
+    for (let nowMs = second * 1_000; nowMs < endMs;) {
       await gateway.settle();
       for (const name of this.#queues) {
         const { id, home } = gateway.topology.queue('/', name)!;

@@ -246,7 +246,7 @@ export async function playScenario(scenario: Scenario) {
   const left = (some: Job[]): number => some.filter(({ endedAt }) => endedAt === undefined).length;
   const waits = good
     .filter(job => !job.isGivenUp)
-    .map(({ at, endedAt = now }) => endedAt - Math.max(at, endedAt > upAt ? upAt : endedAt));
+    .map(({ at, endedAt = now }) => endedAt - Math.max(at, Math.min(endedAt, upAt)));
   return {
     givenUp: good.filter(({ isGivenUp }) => isGivenUp).length,
     /** The good and the bad jobs that are still in the queue. */

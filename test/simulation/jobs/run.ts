@@ -109,7 +109,7 @@ export async function runJobs(seed: number, hasCluster = seed % CLUSTER_EVERY ==
     }
     await stage.serve(now, read);
     // The dead letters come some at a time.
-    for (let seen = -1; seen < deadLetters.length; ) {
+    for (let seen = -1; seen < deadLetters.length;) {
       seen = deadLetters.length;
       shop.flushed(shop.deliveredMark());
       await stage.settle();

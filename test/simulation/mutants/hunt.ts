@@ -47,7 +47,7 @@ export class Hunt {
   async search(mutant: Quarry, seed: number, runsMax = mutant.runsMax): Promise<Catch> {
     const build = await this.#build(mutant.name, mutant.program, patchesOf(mutant));
     let failuresElsewhere = 0;
-    for (let runs = 0; ; ) {
+    for (let runs = 0; ;) {
       const found = await simulate(build, seed + runs, runsMax - runs);
       runs += found.runs;
       const failure = found.violation && (await this.#control(mutant.program, found.violation.number)).violation;

@@ -101,7 +101,7 @@ class Run {
     await world.run(random.integer(0, 8));
     const isCrash = random.next() < 0.5;
     if (isCrash) cluster.kill(victim, random.next() < 0.5 ? 'power' : 'process');
-    for (let answers = 0; answers < 2; ) {
+    for (let answers = 0; answers < 2;) {
       const started = await world.answer('the repeated request', this.ask('node-0', requestId));
       await world.run(500);
       if (!started.ok) continue;

@@ -369,7 +369,7 @@ class RevertRun {
   async #work(ms: number): Promise<void> {
     const { cluster } = this;
     const { world } = cluster;
-    for (const endMs = world.nowMs + ms; world.nowMs < endMs; ) {
+    for (const endMs = world.nowMs + ms; world.nowMs < endMs;) {
       const ready = cluster.running().filter(({ isReady }) => isReady);
       if (ready.length > 0) await this.#publish(pick(this.#random, ready).name);
       await world.run(Math.max(0, Math.min(endMs - world.nowMs, this.#random.next() * 2 * PUBLISH_MS)));

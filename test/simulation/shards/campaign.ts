@@ -23,7 +23,7 @@ export async function runCampaign(options: CampaignOptions, listener: CampaignLi
   const tally = new Tally();
   while (tally.runs < options.runsMax && !listener.isOver()) {
     const number = options.first + tally.runs * options.stride;
-    const report = await simulate(runOf(number, options.swarm));
+    const report = await simulate(await runOf(number, options.swarm));
     tally.count(report);
     listener.ran(number, report, tally);
     if (report.violation !== undefined && !listener.failed(number, report)) break;

@@ -26,13 +26,13 @@ describe('a run is a function of its number', () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'warren-determinism-'));
     program = await bundle('test/standalone/simulate.ts', folder);
-    for (let i = 0; i < RUNS; i++) hashes.push((await simulate(runOf(FIRST + i))).traceHash);
+    for (let i = 0; i < RUNS; i++) hashes.push((await simulate(await runOf(FIRST + i))).traceHash);
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
   it('has the same trace a second time, in another order', async () => {
     const again: string[] = [];
-    for (let i = RUNS - 1; i >= 0; i--) again.unshift((await simulate(runOf(FIRST + i))).traceHash);
+    for (let i = RUNS - 1; i >= 0; i--) again.unshift((await simulate(await runOf(FIRST + i))).traceHash);
     expect(again).toEqual(hashes);
     expect(new Set(hashes).size).toBe(RUNS);
   });

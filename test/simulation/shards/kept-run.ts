@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Action } from './actions/action.ts';
 import { ACTION_KINDS } from './actions/index.ts';
 import { MUTABLE_KINDS } from './plan.ts';
@@ -28,7 +28,7 @@ const ABSENT: Readonly<Record<string, number | boolean>> = { number: 0, boolean:
  * Reads a kept run. Fields that are newer than the file mean that their fault is absent (`QUIET_SWARM`). A missing argument of an action
  * has the value in its kind (`absent`), or 0 or false. Unknown names are errors.
  */
-export function readKeptRun(file: string, text: string): KeptRun {
+export async function readKeptRun(file: string, text: string): Promise<KeptRun> {
   const fail = (message: string): never => {
     throw new Error(`${file} does not fit the present simulator: ${message}`);
   };
@@ -46,8 +46,8 @@ export function readKeptRun(file: string, text: string): KeptRun {
     what,
     commit,
     seed,
-    swarm: fill('swarm', swarm, QUIET_SWARM as unknown as JsonObject, kindsOfSwarm(), fail) as unknown as Swarm,
-    plan: plan.map((action: Json, at) => readAction(`plan[${at}]`, action, fail)),
+    swarm: fill('swarm', swarm, QUIET_SWARM as unknown as JsonObject, await kindsOfSwarm(), fail) as unknown as Swarm,
+    plan: await Promise.all(plan.map((action: Json, at) => readAction(`plan[${at}]`, action, fail))),
   };
 }
 
@@ -72,11 +72,11 @@ function fill(path: string, given: JsonObject, quiet: JsonObject, kinds: Kinds, 
   return filled;
 }
 
-function readAction(path: string, action: Json, fail: Fail): Action {
+async function readAction(path: string, action: Json, fail: Fail): Promise<Action> {
   if (!isObject(action) || typeof action.do !== 'string') return fail(`${path} is not an action`);
   const kind = ACTION_KINDS.find(one => one.name === action.do);
   if (kind === undefined) return fail(`${path}: no action is called ${action.do} any more`);
-  const known = fc.sample(kind.actions, { seed: 1, numRuns: 1 })[0]!;
+  const known = (await fc.sample(kind.actions, { seed: 1, numRuns: 1 }))[0]!;
   for (const key of Object.keys(action)) if (!(key in known)) fail(`${path}: ${kind.name} has no ${key} any more`);
   const filled: Record<string, string | number | boolean> = { do: kind.name };
   for (const [key, sample] of Object.entries(known)) {
@@ -92,7 +92,7 @@ type Kinds = ReadonlyMap<string, ReadonlySet<string>>;
 let learned: Kinds | undefined;
 
 /** By path: the kinds of values with which a field was drawn. */
-function kindsOfSwarm(): Kinds {
+async function kindsOfSwarm(): Promise<Kinds> {
   if (learned !== undefined) return learned;
   const kinds = new Map<string, Set<string>>();
   const look = (path: string, value: JsonObject): void => {
@@ -104,7 +104,7 @@ function kindsOfSwarm(): Kinds {
     }
   };
   look('swarm', QUIET_SWARM as unknown as JsonObject);
-  for (const swarm of fc.sample(swarmArb(MUTABLE_KINDS), { seed: 1, numRuns: SAMPLES })) {
+  for (const swarm of await fc.sample(swarmArb(MUTABLE_KINDS), { seed: 1, numRuns: SAMPLES })) {
     look('swarm', swarm as unknown as JsonObject);
   }
   learned = kinds;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { assert } from '../../../src/lib/assert.ts';
 import type { Action, ActionKind } from './actions/action.ts';
 import { ACTION_KINDS } from './actions/index.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';
 import { namedSwarm } from './named-swarms.ts';
 import { MUTABLE_KINDS, planArb } from './plan.ts';
@@ -17,11 +17,11 @@ const runsOf = (swarm: string | undefined): fc.Arbitrary<Run> =>
   swarm === undefined ? runArb : runArb.map(run => ({ ...run, swarm: namedSwarm(swarm, run.swarm) }));
 
 /** The run that belongs to a number, in every process: what `test/standalone/simulate.ts` counts through. */
-export const runOf = (number: number, swarm?: string): Run =>
-  withLatest(number, fc.sample(runsOf(swarm), { seed: number, numRuns: 1 })[0]!);
+export const runOf = async (number: number, swarm?: string): Promise<Run> =>
+  withLatest(number, (await fc.sample(runsOf(swarm), { seed: number, numRuns: 1 }))[0]!);
 
 /** Adds features that are newer than the first release, each in some runs. */
-function withLatest(number: number, run: Run): Run {
+async function withLatest(number: number, run: Run): Promise<Run> {
   const latest = {
     ...(number % 3 === 0 && { letters: [0.4, 0.7, 1][(number / 3) % 3]!, delays: number % 2 === 0 }),
     ...(hasLostRoutes(number) && { lostRoutes: true, queues: 3, expiry: SHORT_LIVES }),
@@ -45,7 +45,7 @@ function withLatest(number: number, run: Run): Run {
     }),
   };
   const { workload, limits } = run.swarm;
-  const slow = slowDisksOf(number);
+  const slow = await slowDisksOf(number);
   return {
     ...run,
     swarm: {
@@ -66,7 +66,7 @@ function withLatest(number: number, run: Run): Run {
 const SLOW_SEGMENT_BYTES = 256 * 1024;
 
 /** In one run of ten, any number of disks are slow. They are drawn apart from the rest of the run. */
-function slowDisksOf(number: number): Pick<DiskSwarm, 'slowDisks'> {
+async function slowDisksOf(number: number): Promise<Pick<DiskSwarm, 'slowDisks'>> {
   if (number % 10 !== 9) return {};
   const syncMs = fc.constantFrom(300, 700, 1_000, 3_000);
   const slowDisks = fc.record({
@@ -76,7 +76,7 @@ function slowDisksOf(number: number): Pick<DiskSwarm, 'slowDisks'> {
       fc.array(fc.oneof(syncMs, syncMs, fc.constant(0)), { minLength: 7, maxLength: 7 }),
     ),
   });
-  return { slowDisks: fc.sample(slowDisks, { seed: number, numRuns: 1 })[0]! };
+  return { slowDisks: (await fc.sample(slowDisks, { seed: number, numRuns: 1 }))[0]! };
 }
 
 const outagesOf = (number: number): OutageSwarm => ({

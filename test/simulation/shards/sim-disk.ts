@@ -199,7 +199,7 @@ export class SimDisk {
     const { name, bytes } = newest;
     const headers: RecordHeader[] = [];
     const reader = new SegmentReader(durable, name, parseFileName(name)!.number, bytes);
-    for (let record = reader.recordAt(0); record !== undefined; ) {
+    for (let record = reader.recordAt(0); record !== undefined;) {
       headers.push(record.header);
       record = reader.recordAt(record.header.position + recordBytes(record.header.length));
     }
@@ -236,7 +236,7 @@ export class SimDisk {
       // Segments that are about to be recycled are not read.
       if (parsed === undefined || parsed.isSpare || !this.files.has(name)) continue;
       const reader = new SegmentReader(durable, name, parsed.number, bytes);
-      for (let record = reader.recordAt(0); record !== undefined; ) {
+      for (let record = reader.recordAt(0); record !== undefined;) {
         const { type, position, length, batch } = record.header;
         const size = RECORD_HEADER_BYTES + length;
         if (FLIPPED.has(type)) found.push({ file: name, position, bytes: size, batch });

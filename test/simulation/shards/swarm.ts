@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type BundleSizes, STEP_SHARES, type StepShares } from '../../../src/queue/commands/limits.ts';
 
 export interface Range {

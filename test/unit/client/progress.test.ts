@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Progress } from '../../../src/client/job-state/progress.ts';
 import { PermanentError } from '../../../src/client/values/permanent-error.ts';
@@ -35,7 +35,7 @@ it('runs no step twice, whatever parallel steps return', async () => {
     size: 'medium',
     maxLength: 30,
   });
-  const property = fc.asyncProperty(calls, async all => {
+  const property = fc.property(calls, async all => {
     const next = attempts();
     const ran: string[] = [];
     for (let i = 0; i < 2; i++) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Unconfirmed } from '../../../src/client/publishing/unconfirmed.ts';
 
@@ -77,14 +77,14 @@ describe('publishes without an outcome', () => {
     expect([unconfirmed.removeLargest(lengthOf), unconfirmed.size]).toEqual(['cc', 1]);
   });
 
-  it('all get one outcome, whatever breaks in between', () => {
+  it('all get one outcome, whatever breaks in between', async () => {
     const step = fc.oneof(
       fc.constant('publish' as const),
       fc.constant('send' as const),
       fc.constant('restart' as const),
       fc.nat({ max: 3 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), steps => {
         const unconfirmed = new Unconfirmed<number>(WINDOW);
         const decided: number[] = [];

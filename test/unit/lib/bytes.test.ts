@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8Decode, utf8Encode } from '../../../src/lib/bytes.ts';
 import { runs } from '../../harness/runs.ts';
@@ -9,8 +9,8 @@ const piece = fc.oneof(
   fc.constantFrom([0xef, 0xbf, 0xbd], [0xed, 0xb2, 0x80], [0xc0, 0x80], [0xf4, 0x90, 0x80, 0x80], [0xe2, 0x82]),
 );
 
-it('reads any bytes as text and gives the same bytes back', () => {
-  fc.assert(
+it('reads any bytes as text and gives the same bytes back', async () => {
+  await fc.assert(
     fc.property(fc.array(piece), pieces => {
       const bytes = Uint8Array.from(pieces.flatMap(part => [...part]));
       expect(utf8Encode(utf8Decode(bytes))).toEqual(bytes);
@@ -19,8 +19,8 @@ it('reads any bytes as text and gives the same bytes back', () => {
   );
 });
 
-it('reads UTF-8 as everybody does', () => {
-  fc.assert(
+it('reads UTF-8 as everybody does', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), text => {
       expect(utf8Decode(new TextEncoder().encode(text))).toBe(text);
       expect(utf8Encode(text)).toEqual(new TextEncoder().encode(text));

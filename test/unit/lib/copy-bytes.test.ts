@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { copyBytes } from '../../../src/lib/copy-bytes.ts';
 
@@ -6,9 +6,9 @@ const BYTES = 2_000;
 const memory = (isShared: boolean, fill: number): Uint8Array =>
   new Uint8Array(isShared ? new SharedArrayBuffer(BYTES) : new ArrayBuffer(BYTES)).fill(fill);
 
-it('copies as much as there is, wherever it lies, and no further bytes', () => {
+it('copies as much as there is, wherever it lies, and no further bytes', async () => {
   const place = fc.nat(BYTES / 2);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.boolean(),
       fc.boolean(),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseRelaxedJson, RelaxedJson } from '../../../src/lib/relaxed-json.ts';
 
@@ -25,8 +25,8 @@ describe('JSON that people write', () => {
     expect(() => JSON.parse(inPieces(text, 1))).toThrow(SyntaxError);
   });
 
-  it('is JSON if it was, however it comes', () => {
-    fc.assert(
+  it('is JSON if it was, however it comes', async () => {
+    await fc.assert(
       fc.property(fc.json(), fc.integer({ min: 1, max: 5 }), fc.constantFrom(0, 1), (text, length, indent) => {
         const given = JSON.stringify(JSON.parse(text), null, indent);
         expect(JSON.parse(inPieces(given, length))).toEqual(JSON.parse(given));

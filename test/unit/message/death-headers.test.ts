@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   DEATHS_MAX,
@@ -284,10 +284,10 @@ describe('a dead letter', () => {
     expect(afterDeaths(full, rejected).properties).toEqual({ headers: full.headers });
   });
 
-  it('is sound whatever a client has put into its headers', () => {
+  it('is sound whatever a client has put into its headers', async () => {
     const keyArb = fc.constantFrom(undefined, 'dl');
     const foreign = ([name]: readonly [string, FieldValue]): boolean => !/^x-(first-|last-)?death|^CC$/.test(name);
-    fc.assert(
+    await fc.assert(
       fc.property(propertiesArb, deathsArb, keyArb, ({ expiration: _, ...published }, deaths, key) => {
         const headers = new Map(published.headers).set('x-death', deaths);
         const deadLetter = afterDeaths({ ...published, headers }, [['q1', 'expired', 'x1', key]]);

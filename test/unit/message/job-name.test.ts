@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { celeryResultOf, jobNameOf } from '../../../src/message/job-name.ts';
 
@@ -69,9 +69,9 @@ it('shows the beginning of a long result', () => {
   expect(celeryResultOf('{"status": "SUCCESS", "result": [1, 2', true)).toBe('[1, 2');
 });
 
-it('accepts each beginning of a body or a result', () => {
+it('accepts each beginning of a body or a result', async () => {
   const texts = fc.oneof(fc.constantFrom(ENVELOPE, LARAVEL, meta('FAILURE', '{"exc_type": "A"}')), fc.json());
-  fc.assert(
+  await fc.assert(
     fc.property(texts, fc.nat(300), (text, length) => {
       const body = text.slice(0, length);
       expect([undefined, nameOf({ body: text })?.name]).toContain(nameOf({ body })?.name);

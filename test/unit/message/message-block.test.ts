@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/lib/bytes.ts';
 import {
@@ -17,8 +17,8 @@ const fieldsArb = fc.record({
 });
 
 describe('a message block', () => {
-  it('gives back the fields it was made of, the body in one piece', () => {
-    fc.assert(
+  it('gives back the fields it was made of, the body in one piece', async () => {
+    await fc.assert(
       fc.property(fieldsArb, fields => {
         const out = new ByteWriter();
         writeMessageBlock(out, fields);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../src/lib/ids.ts';
 import { encodeMembership } from '../../../src/raft/membership.ts';
@@ -144,7 +144,7 @@ describe('any replica', () => {
     expect(raft.takeReady()).toBeUndefined();
   });
 
-  it('survives any messages, keeps its watermarks in order and never lowers its term', () => {
+  it('survives any messages, keeps its watermarks in order and never lowers its term', async () => {
     const startArb = fc.constantFrom(
       () => newRaft(),
       () => newRaft({ log: [{ term: 1, first: 1, last: 4 }], damaged: true }),
@@ -153,7 +153,7 @@ describe('any replica', () => {
       () => newRaft({ membership: LEARNING, log: [{ term: 1, first: 1, last: 4 }] }),
       () => newRaft({ membership: JOINING, log: [{ term: 1, first: 1, last: 4 }] }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(startArb, fc.array(fc.tuple(inputArb, fc.nat(2)), { maxLength: 60 }), (start, inputs) => {
         const written = new Written(start());
         const { raft } = written;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../../src/lib/ids.ts';
 import {
@@ -37,16 +37,16 @@ const membershipArb = fc
   );
 
 describe('membership codec', () => {
-  it('gives back what was encoded', () => {
-    fc.assert(
+  it('gives back what was encoded', async () => {
+    await fc.assert(
       fc.property(membershipArb, membership => {
         expect(decodeMembership(encodeMembership(membership))).toEqual(membership);
       }),
     );
   });
 
-  it('never throws, whatever the bytes', () => {
-    fc.assert(
+  it('never throws, whatever the bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), bytes => {
         const membership = decodeMembership(bytes);
         if (membership !== undefined) expect(isValidMembership(membership)).toBe(true);
@@ -107,8 +107,8 @@ describe('membership change', () => {
     expect(changeTowards(current, target)).toBeUndefined();
   });
 
-  it('of voters always needs the old majority too, and ends at the target', () => {
-    fc.assert(
+  it('of voters always needs the old majority too, and ends at the target', async () => {
+    await fc.assert(
       fc.property(membershipArb, membershipArb, (a, b) => {
         const current = { ...a, outgoing: [] };
         const target = { ...b, outgoing: [] };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../../src/lib/ids.ts';
 import type { Membership } from '../../../src/raft/messages.ts';
@@ -47,8 +47,8 @@ describe('committed index', () => {
     expect(committedIndex(members(voters, outgoing), matches(match))).toBe(expected);
   });
 
-  it('is the highest index that a majority of each half has reached', () => {
-    fc.assert(
+  it('is the highest index that a majority of each half has reached', async () => {
+    await fc.assert(
       fc.property(membershipArb, fc.array(fc.nat(20), { minLength: 10, maxLength: 10 }), (membership, values) => {
         const matchOf = (voter: NodeId) => values[voter]!;
         let highest = 0;
@@ -84,9 +84,9 @@ describe('vote result', () => {
     expect(voteResult(members([3, 4, 5], [1, 2, 3]), votesOf(votes))).toBe(expected);
   });
 
-  it('is won with a majority of each half, lost when one half cannot win any more', () => {
+  it('is won with a majority of each half, lost when one half cannot win any more', async () => {
     const votesArb = fc.array(fc.option(fc.boolean(), { nil: undefined }), { minLength: 10, maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(membershipArb, votesArb, (membership, values) => {
         const votes = new Map<NodeId, boolean>();
         for (const [id, vote] of values.entries()) if (vote !== undefined) votes.set(nodeId(id), vote);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Entry, type EntryId, EntryKind } from '../../../src/raft/messages.ts';
 import { RaftLog } from '../../../src/raft/raft-log.ts';
@@ -217,8 +217,8 @@ function applyStep(log: RaftLog, naive: NaiveLog, [kind, number]: readonly [stri
 }
 
 describe('a log and its naive twin', () => {
-  it('always agree', () => {
-    fc.assert(
+  it('always agree', async () => {
+    await fc.assert(
       fc.property(fc.array(stepArb, { maxLength: 80 }), fc.nat(60), (steps, cachedBytesMax) => {
         const log = newLog(cachedBytesMax);
         const naive = new NaiveLog();

@@ -389,7 +389,7 @@ describe('5.3 Log replication', () => {
       const raft = replica({ term: 7, log });
       let next = leader.length;
       raft.step(append(2, 8, [next, leader[next - 1]!], [8]));
-      for (let answer = ofType(flush(raft), 'append-response')[0]!; !answer.accepted; ) {
+      for (let answer = ofType(flush(raft), 'append-response')[0]!; !answer.accepted;) {
         const tried = next;
         next = answer.hint.index;
         while (next > 0 && leader[next - 1]! > answer.hint.term) next -= 1;

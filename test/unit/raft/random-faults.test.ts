@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../src/lib/bytes.ts';
 import { type NodeId, nodeId } from '../../../src/lib/ids.ts';
@@ -243,22 +243,22 @@ function missingIn({ replicas, ledger }: Group): string | undefined {
 }
 
 describe('random faults', () => {
-  it('never break election safety, log matching, leader completeness or state machine safety', () => {
+  it('never break election safety, log matching, leader completeness or state machine safety', async () => {
     const weightsArb = fc.record({ ...faults, change: rate(0.02), damage: fc.constant(0) });
-    fc.assert(fc.property(fc.noShrink(fc.integer()), fc.constantFrom(3, 3, 4, 5), fc.nat(1), weightsArb, run), {
+    await fc.assert(fc.property(fc.noShrink(fc.integer()), fc.constantFrom(3, 3, 4, 5), fc.nat(1), weightsArb, run), {
       numRuns: RUNS,
     });
   });
 
-  it('lose nothing when one replica loses what it had acknowledged (R16)', () => {
+  it('lose nothing when one replica loses what it had acknowledged (R16)', async () => {
     const weightsArb = fc.record({ ...faults, change: fc.constant(0), damage: rate(0.01) });
-    fc.assert(fc.property(fc.noShrink(fc.integer()), fc.constantFrom(3, 5), fc.constant(0), weightsArb, run), {
+    await fc.assert(fc.property(fc.noShrink(fc.integer()), fc.constantFrom(3, 5), fc.constant(0), weightsArb, run), {
       numRuns: RUNS,
     });
   });
 
-  it('are noticed by a replica that took the lost end of its log for a write that was cut off (R11, R16)', () => {
-    fc.assert(
+  it('are noticed by a replica that took the lost end of its log for a write that was cut off (R11, R16)', async () => {
+    await fc.assert(
       fc.property(
         fc.noShrink(fc.integer()),
         fc.constantFrom(3, 5),

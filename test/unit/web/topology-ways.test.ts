@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Topology, TopologyEdge, TopologyNode } from '../../../src/http-api/topology.ts';
 import { drawn } from '../../../web/src/pages/topology/graph.ts';
@@ -51,11 +51,11 @@ it('leads bindings around a block of queues that is wider than their exchange', 
   expect(hiddenEdges({ nodes, edges: queues.map(queue => edge('events', queue, `order.${queue}`)) })).toEqual([]);
 });
 
-it('draws no edge behind a box, also with cycles and with names of any length', () => {
+it('draws no edge behind a box, also with cycles and with names of any length', async () => {
   const ids = Array.from({ length: 20 }, (_, i) => `${i}${'x'.repeat((i * 7) % 34)}`);
   const end = fc.constantFrom(...ids.slice(0, 11));
   const edges = fc.array(fc.tuple(end, end, fc.constantFrom('', 'a', 'order.created.europe')), { maxLength: 14 });
-  fc.assert(
+  await fc.assert(
     fc.property(edges, all => {
       const between = all.filter(([from, to]) => from !== to).map(one => edge(...one));
       expect(hiddenEdges({ nodes: ids.map(node), edges: between })).toEqual([]);

@@ -10,7 +10,7 @@ const HEX = /^\\[0-9a-f]{2}$/i;
 /** The parts of a distinguished name (RFC 4514). Undefined: the text is something else. */
 export function parseName(text: string): readonly NamePart[] | undefined {
   const parts: Record<string, string>[] = [{}];
-  for (let rest = text; ; ) {
+  for (let rest = text; ;) {
     const attribute = ATTRIBUTE.exec(rest);
     if (attribute === null) return undefined;
     rest = rest.slice(attribute[0].length);

@@ -52,14 +52,7 @@ export const PERMIT_TRIES = 4;
  * connection has not taken the last ones.
  */
 export type ClientWait =
-  | 'resting'
-  | 'stopping'
-  | 'refused'
-  | 'other-part'
-  | 'prefetch'
-  | 'shared-prefetch'
-  | 'no-credit'
-  | 'slow-client';
+  'resting' | 'stopping' | 'refused' | 'other-part' | 'prefetch' | 'shared-prefetch' | 'no-credit' | 'slow-client';
 
 /** The consumer to which the credit belongs. `PartitionConsumer` explains the fields. */
 export interface CreditedConsumer {

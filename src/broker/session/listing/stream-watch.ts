@@ -106,7 +106,7 @@ export class StreamWatch {
   async check(): Promise<void> {
     if (this.#deps.monotonicMs() < this.#askAtMs) return;
     this.#askAtMs = Number.POSITIVE_INFINITY;
-    for (const left = [...this.#streams.values()]; left.length > 0; )
+    for (const left = [...this.#streams.values()]; left.length > 0;)
       await Promise.all(left.splice(0, ASKED_AT_ONCE).map(watched => this.#ask(watched)));
     this.#askAtMs = this.#deps.monotonicMs() + ASK_MS;
   }

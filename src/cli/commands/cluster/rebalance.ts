@@ -46,7 +46,7 @@ export const REBALANCE_COMMAND: Command = {
   run: ({ flags }) =>
     withAdmin(flags, async client => {
       const progress = new Progress(flags);
-      for (const balance = new Balance(); ; ) {
+      for (const balance = new Balance(); ;) {
         const { members, zoneLosses } = await client.call('listMembers', {});
         if (members.every(({ up }) => !up)) return complain('no node is up');
         const filling = members.reduce((sum, member) => sum + member.filling, 0);

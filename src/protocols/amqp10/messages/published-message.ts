@@ -151,14 +151,7 @@ function addProperties(basic: BasicProperties, headers: Map<string, FieldValue>,
 }
 
 type TextProperty =
-  | 'type'
-  | 'messageId'
-  | 'correlationId'
-  | 'replyTo'
-  | 'contentType'
-  | 'contentEncoding'
-  | 'appId'
-  | 'userId';
+  'type' | 'messageId' | 'correlationId' | 'replyTo' | 'contentType' | 'contentEncoding' | 'appId' | 'userId';
 
 function set(basic: BasicProperties, name: TextProperty, value: string | undefined): void {
   if (value !== undefined) basic[name] = value;

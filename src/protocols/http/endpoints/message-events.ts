@@ -46,7 +46,7 @@ async function* eventsOf(call: Call, first: MessageStates, wait: Wait): AsyncGen
   const sent = new Map<string, string>();
   try {
     // It ends with the last queue.
-    for (let states = first; states.asked.length > 0; ) {
+    for (let states = first; states.asked.length > 0;) {
       watch.include(states.asked, states);
       const hasEnded = states.found.length > 0 && queuesWith(states).length === 0;
       const texts = textsOf(states, call.query.queue);

@@ -81,7 +81,7 @@ export class Departures {
     absence: Absence,
   ): Promise<boolean> {
     const { queue, queueExpirySeconds } = kept ?? { queue: '', queueExpirySeconds: Number.POSITIVE_INFINITY };
-    for (let left = seconds; left > 0; ) {
+    for (let left = seconds; left > 0;) {
       const step = Math.min(left, queueExpirySeconds / 2, DELAY_MAX_MS / 1_000);
       if (!(await absence.lasts(step * 1_000))) return false;
       left -= step;

@@ -21,7 +21,7 @@ import { listDelivery, nextPosition } from '../delivering/delivery.ts';
  */
 export function serveReaders(state: ShardState, queue: QueueState): boolean {
   state.tracker.touch(queue);
-  for (let behind = readersBehind(queue); behind.length > 0; ) {
+  for (let behind = readersBehind(queue); behind.length > 0;) {
     const still: QueueConsumer[] = [];
     for (const reader of behind) {
       if (state.deliveriesLeft === 0) {

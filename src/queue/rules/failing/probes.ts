@@ -90,7 +90,7 @@ function mayPass({ turns, messages, config, queuedIds }: QueueState, chunk: Refe
     return false;
   const first = messages.chunkOfHeld(turn.offered[0]);
   if (!isOffered(first.storage!.states[first.slotOf(turn.offered[0])])) return false;
-  for (let [earlier, slot] = [chunk, i]; ; ) {
+  for (let [earlier, slot] = [chunk, i]; ;) {
     const previous = earlier.storage!.messageGroups!.previous.at(slot);
     earlier = messages.chunkOfHeld(previous);
     slot = earlier.slotOf(previous);

@@ -18,7 +18,7 @@ export function knownIds(state: ShardState, id: QueueId, from: number): KnownIdP
 /** All ids that the queue remembers. It stops soon after `max` of them. */
 export function allIds(state: ShardState, id: QueueId, max = Number.POSITIVE_INFINITY): KnownId[] {
   const ids: KnownId[] = [];
-  for (let from: number | undefined = 0; from !== undefined && ids.length <= max; ) {
+  for (let from: number | undefined = 0; from !== undefined && ids.length <= max;) {
     const page = knownIds(state, id, from);
     ids.push(...page.ids);
     from = page.next;

@@ -1,4 +1,4 @@
-import type fc from 'fast-check';
+import type * as fc from 'fast-check';
 import type { Cluster } from '../cluster.ts';
 
 /** One step of a plan, as JSON. Targets are numbers taken modulo what exists when the step is done. */

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Consumers } from '../workload/consumers.ts';
 import { Inspectors } from '../workload/inspectors.ts';
 import { Owners } from '../workload/owners.ts';

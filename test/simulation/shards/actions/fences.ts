@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { defineAction } from './action.ts';
 
 /** A shard's leader fences once more who is fenced already: it had not heard of it, or had forgotten. */

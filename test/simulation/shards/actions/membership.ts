@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Cluster } from '../cluster.ts';
 import type { SimNode } from '../sim-node.ts';
 import { defineAction } from './action.ts';

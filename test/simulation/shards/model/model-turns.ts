@@ -11,7 +11,7 @@ export const isConsuming = ({ state }: ModelConsumer): boolean => state === 'act
 /** Readers that have read everything keep their places in the ring. */
 export function nextReader(queue: ModelQueue): ModelConsumer | undefined {
   const { ring } = queue;
-  for (let waiting = 0; waiting < ring.length; ) {
+  for (let waiting = 0; waiting < ring.length;) {
     const first = ring[0]!;
     if (canTake(first) && deliverable(queue, first) !== undefined) return first;
     ring.shift();

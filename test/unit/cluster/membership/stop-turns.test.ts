@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StopTurns } from '../../../../src/cluster/membership/stop-turns.ts';
 import { nodeId } from '../../../../src/lib/ids.ts';
@@ -39,9 +39,9 @@ function cluster(count: number, delay: () => Promise<unknown> = async () => {}) 
 }
 
 describe('the turn to stop', () => {
-  it('goes to exactly one of the nodes that ask together, in any order of their calls', () =>
-    fc.assert(
-      fc.asyncProperty(
+  it('goes to exactly one of the nodes that ask together, in any order of their calls', async () =>
+    await fc.assert(
+      fc.property(
         fc.scheduler(),
         fc.subarray([1, 2, 3, 4, 5], { minLength: 1, maxLength: 4 }),
         async (order, asking) => {

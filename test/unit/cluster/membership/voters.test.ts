@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type MemberState, metadataVoters, nextMembership } from '../../../../src/cluster/membership/voters.ts';
 import { Zones } from '../../../../src/cluster/metadata/zones.ts';
@@ -41,9 +41,9 @@ describe('a group on its way to other voters', () => {
     expect(nextMembership(members([1, 2, 3]), wanted([1, 2, 3], [4, 6]), all)).toEqual(members([1, 2, 3], [4, 6]));
   });
 
-  it('arrives, in whatever order members get ready, and never has fewer voters than before or after', () => {
+  it('arrives, in whatever order members get ready, and never has fewer voters than before or after', async () => {
     const someIds = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(someIds, someIds, fc.array(fc.integer({ min: 0, max: 511 }), { maxLength: 6 }), (from, to, ready) => {
         const target = wanted(to.toSorted());
         let current = members(from.toSorted());
@@ -80,8 +80,8 @@ describe('who votes in group 0, in zones', () => {
     expect(votersOf([1, 2, 3, 4, 5], 'aaabbc', { isGone: node => node === 6 })).toEqual([1, 2, 3, 4, 5]);
   });
 
-  it('comes to rest where the loss of any zone leaves a majority, if any choice does', () => {
-    fc.assert(
+  it('comes to rest where the loss of any zone leaves a majority, if any choice does', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 3, maxLength: 9 }), names => {
         const text = names.join('');
         const zoneOf = (node: number) => names[node - 1];
@@ -136,9 +136,9 @@ describe('who votes in group 0', () => {
     expect(votersOf([3, 4, 5], [1, 2, 3, 4, 5])).toEqual([1, 2, 3, 4, 5]);
   });
 
-  it('has a majority without any one of the members that are there, if there are three', () => {
+  it('has a majority without any one of the members that are there, if there are three', async () => {
     const members = [1, 2, 3, 4, 5, 6, 7];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.subarray(members, { minLength: 3 }),
         fc.subarray(members, { minLength: 1, maxLength: 5 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeFormation,
@@ -115,8 +115,8 @@ describe('forming a cluster', () => {
     expect(encodeFormation({ ...formed, version: 2 })[0]).not.toBe(1);
   });
 
-  it('has group 0 voted on by the largest odd number of members up to five', () => {
-    fc.assert(
+  it('has group 0 voted on by the largest odd number of members up to five', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), count => {
         const members = Array.from({ length: count }, (_, i) => ({ ...founder(`${i}`), id: nodeId(i + 1) }));
         const { voters, learners } = metadataMembership({ members, hasJoined: false });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { initialShards } from '../../../../src/cluster/metadata/placement.ts';
 import type { ShardRecord } from '../../../../src/cluster/metadata/shard-map.ts';
@@ -49,10 +49,10 @@ describe('a new shard', () => {
   });
 });
 
-it('a cluster that grows ends with the same number of shards, replicas and leaderships on every node', () => {
+it('a cluster that grows ends with the same number of shards, replicas and leaderships on every node', async () => {
   const size = fc.integer({ min: 1, max: 12 });
   const perNode = fc.integer({ min: 1, max: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(size, size, perNode, perNode, fc.constantFrom(1, 3, 5), (before, more, then, now, replicas) => {
       const all = nodes(...Array<Presence>(before + more).fill('up'));
       let shards = initialShards(founders(before), then, replicas).map(record => placed(record));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { initialShards, replicaCount } from '../../../../src/cluster/metadata/placement.ts';
 import type { ShardRecord } from '../../../../src/cluster/metadata/shard-map.ts';
@@ -155,9 +155,9 @@ describe('busy shards', () => {
     expect(Math.min(...held)).toBeGreaterThan(6);
   });
 
-  it('come to rest, and no node leads much more than the average and one shard', () => {
+  it('come to rest, and no node leads much more than the average and one shard', async () => {
     const load = fc.integer({ min: 0, max: 5_000 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(load, { minLength: 6, maxLength: 6 }), perSecond => {
         const all = loads(...perSecond);
         const total = perSecond.reduce((sum, one) => sum + one, 0);
@@ -171,9 +171,9 @@ describe('busy shards', () => {
 });
 
 describe('one move after the other', () => {
-  it('comes to an end, with everything where it should be', () => {
+  it('comes to an end, with everything where it should be', async () => {
     const presence = fc.constantFrom<Presence>('up', 'up', 'up', 'away', 'gone', 'leaving');
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 6 }),
         fc.integer({ min: 1, max: 3 }),
@@ -240,8 +240,8 @@ describe('replicas in zones', () => {
   const zone = fc.constantFrom('a', 'b', 'c', 'a/1', 'a/2', 'b/1', 'b/1/x', 'b/1/y', '');
   const presence = fc.constantFrom<Presence>('up', 'up', 'up', 'up', 'away', 'gone', 'leaving');
 
-  it('come to rest in as many as any choice of nodes has, whatever nodes are there or go', () => {
-    fc.assert(
+  it('come to rest in as many as any choice of nodes has, whatever nodes are there or go', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 8 }),
         fc.constantFrom(1, 3, 5),
@@ -268,8 +268,8 @@ describe('replicas in zones', () => {
     );
   });
 
-  it('leave every node its share, if zones are of one size', () => {
-    fc.assert(
+  it('leave every node its share, if zones are of one size', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 2, max: 5 }),
         fc.integer({ min: 1, max: 3 }),
@@ -295,8 +295,8 @@ describe('replicas in zones', () => {
     );
   });
 
-  it('are so from the beginning in shards that are created later', () => {
-    fc.assert(
+  it('are so from the beginning in shards that are created later', async () => {
+    await fc.assert(
       fc.property(fc.array(zone, { minLength: 3, maxLength: 8 }), names => {
         const all = ids(...names.map((_, i) => i + 1));
         const up = new Map(all.map(node => [node, 'up'] as const));

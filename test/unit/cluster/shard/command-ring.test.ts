@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Decision, PublishOrigin } from '../../../../src/broker/gateway/gateway.ts';
 import { CommandRing } from '../../../../src/cluster/shard/command-ring.ts';
@@ -51,9 +51,9 @@ describe('CommandRing', () => {
     expect(order).toEqual(['first', 'second']);
   });
 
-  it('decides every command exactly once, with its own outcome, however answers are cut', () => {
+  it('decides every command exactly once, with its own outcome, however answers are cut', async () => {
     const command = fc.record({ origin: fc.integer({ min: -2, max: 2 }), isRefused: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 60 }), fc.array(fc.nat(20), { maxLength: 20 }), (commands, steps) => {
         const ring = new CommandRing();
         const decided: string[] = [];

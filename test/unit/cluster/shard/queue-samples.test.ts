@@ -50,7 +50,7 @@ it('is told in pages', () => {
   const queues = Array.from({ length: 5_000 }, (_, i) => (i + 1) as QueueId);
   for (const queue of queues) samples.add(queue, lookAt(0, queue));
   const seen: number[] = [];
-  for (let wanted = queues; wanted.length > 0; ) {
+  for (let wanted = queues; wanted.length > 0;) {
     const page = samples.page(wanted, 0);
     expect(page.queues.length).toBeLessThanOrEqual(2_000);
     seen.push(...page.queues.map(([queue]) => queue));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   decodeGossip,
@@ -122,8 +122,8 @@ const say: fc.Arbitrary<Say> = fc.oneof(
 );
 
 describe("what a shard's leader says to another node", () => {
-  it('arrives as it was said, in order, whatever is gathered or cut up', () => {
-    fc.assert(
+  it('arrives as it was said, in order, whatever is gathered or cut up', async () => {
+    await fc.assert(
       fc.property(fc.array(say, { maxLength: 30 }), all => {
         const frames: Frame[] = [];
         const said = new Recorder();

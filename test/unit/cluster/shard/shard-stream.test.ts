@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Decision, HomeDelivery } from '../../../../src/broker/gateway/gateway.ts';
 import { ShardClient } from '../../../../src/cluster/shard/shard-client.ts';
@@ -587,7 +587,7 @@ describe('a stream to a shard', () => {
     }
   });
 
-  it('loses nothing and repeats nothing over leaders and links that change at any moment', () => {
+  it('loses nothing and repeats nothing over leaders and links that change at any moment', async () => {
     const action = fc.constantFrom(
       'publish',
       'turn',
@@ -599,7 +599,7 @@ describe('a stream to a shard', () => {
       'settle',
       'time',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 120, size: 'max' }), actions => {
         shard = new LeadingShard();
         node = new Node();

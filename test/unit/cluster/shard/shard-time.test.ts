@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ShardTime, type ShardTimeDependencies } from '../../../../src/cluster/shard/shard-time.ts';
 
@@ -93,9 +93,9 @@ describe("a shard's time", () => {
     expect(time.now(1_410, [101_410, 101_410, 101_410], 3)).toBe(101_410);
   });
 
-  it('has an offset that fits into an entry, whatever the clocks do', () => {
+  it('has an offset that fits into an entry, whatever the clocks do', async () => {
     const step = fc.tuple(fc.nat(1_000), fc.integer({ min: -6_000, max: 6_000 }), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 50 }), steps => {
         let [monotonicMs, wallMs] = [0, HOUR_MS];
         const time: ShardTime = timeFrom(wallMs, 0, { ownWallMs: () => wallMs, recorded: () => time.offset });
@@ -143,12 +143,12 @@ describe("a shard's time", () => {
     expect(time.now(2_000, [102_000, 0], 3)).toBe(102_000);
   });
 
-  it('lets nothing end early: it is never faster than the monotonic clock, nor more than a tenth slower', () => {
+  it('lets nothing end early: it is never faster than the monotonic clock, nor more than a tenth slower', async () => {
     const step = fc.record({
       elapsedMs: fc.integer({ min: 0, max: 1_000 }),
       errorMs: fc.integer({ min: -9_000, max: 4_000 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), steps => {
         const time = timeFrom(100_000, 0);
         let monotonicMs = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type SpillFile, VolatileLog } from '../../../../src/cluster/shard/volatile-log.ts';
 import { VolatileShard } from '../../../../src/cluster/shard/volatile-shard.ts';
@@ -138,9 +138,9 @@ describe('the log of a volatile home', () => {
     expect([log.payload(entry), log.payload(next)]).toEqual([new Uint8Array(30).fill(1), new Uint8Array(5).fill(2)]);
   });
 
-  it('gives every living body back as it was, within its memory bound, and empties its file with the last one in it', () => {
+  it('gives every living body back as it was, within its memory bound, and empties its file with the last one in it', async () => {
     const step = fc.record({ size: fc.integer({ min: 1, max: 60 }), drop: fc.nat(5) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), steps => {
         const spill = new MemorySpill();
         const log = new VolatileLog({ memoryBytesMax: 100 }, spill);

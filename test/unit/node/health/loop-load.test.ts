@@ -10,7 +10,7 @@ function measured(): (seconds: number, active: number, cpu?: number) => boolean 
     () => times,
   );
   return (seconds, active, cpu = active) => {
-    for (let end = nowMs + seconds * 1_000; nowMs < end; ) {
+    for (let end = nowMs + seconds * 1_000; nowMs < end;) {
       nowMs += 5_000;
       times.activeMs += 5_000 * active;
       times.cpuMs += 5_000 * cpu;

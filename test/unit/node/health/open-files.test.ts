@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openFiles, planConnections } from '../../../../src/node/health/open-files.ts';
 
@@ -25,9 +25,9 @@ it('keeps files for the node itself, and says what to set for the connections th
   expect(planConnections(10_000, 3, { max: enough - 1, count: 30 }).connectionsMax).toBe(9_999);
 });
 
-it('lets some client in however few files there are, and never more than wanted', () => {
+it('lets some client in however few files there are, and never more than wanted', async () => {
   const files = fc.record({ max: fc.integer({ min: 0, max: 100_000 }), count: fc.nat(200) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 100_000 }), fc.nat(9), files, (wanted, peers, given) => {
       const { connectionsMax } = planConnections(wanted, peers, given);
       expect(connectionsMax).toBeGreaterThanOrEqual(1);

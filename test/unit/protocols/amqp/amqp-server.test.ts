@@ -62,7 +62,7 @@ class RawClient {
 
   constructor(host = '127.0.0.1') {
     this.socket = connect(port, host);
-    this.socket.on('data', chunk => {
+    this.socket.on('data', (chunk: Buffer) => {
       this.#bytes = joined(this.#bytes, chunk);
     });
     this.socket.on('error', () => {});
@@ -334,7 +334,7 @@ describe('a client that does not read', () => {
     expect(broker.queues.get('q')!.ready.length).toBeGreaterThan(0);
     client.socket.removeAllListeners('data');
     let bytes = 0;
-    client.socket.on('data', chunk => {
+    client.socket.on('data', (chunk: Buffer) => {
       bytes += chunk.length;
     });
     client.socket.resume();

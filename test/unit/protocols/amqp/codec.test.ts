@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FieldTable, FieldValue } from '../../../../src/message/field-table.ts';
 import { readTable, skipHeaders, TABLE_DEPTH_MAX, writeTable } from '../../../../src/message/field-table-wire.ts';
@@ -42,8 +42,8 @@ const damaged = (bytesArb: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array> =
     });
 
 describe('field tables', () => {
-  it('come out as they went in, each value with its type', () => {
-    fc.assert(
+  it('come out as they went in, each value with its type', async () => {
+    await fc.assert(
       fc.property(tableArb, table => {
         const reader = readerOf(tableBytes(table));
         expect(readTable(reader)).toEqual(table);
@@ -74,8 +74,8 @@ describe('field tables', () => {
     }
   });
 
-  it('are walked over exactly when they can be read, however damaged', () => {
-    fc.assert(
+  it('are walked over exactly when they can be read, however damaged', async () => {
+    await fc.assert(
       fc.property(damaged(tableArb.map(tableBytes)), bytes => {
         const reading = readerOf(bytes);
         const walking = readerOf(bytes);
@@ -114,8 +114,8 @@ describe('field tables', () => {
 });
 
 describe('methods', () => {
-  it('come out as they went in', () => {
-    fc.assert(
+  it('come out as they went in', async () => {
+    await fc.assert(
       fc.property(methodArb, method => {
         const writer = new AmqpWriter();
         writeMethod(writer, method);
@@ -143,13 +143,13 @@ describe('methods', () => {
     expect(hexOf(writer.finish())).toBe('00 3c 00 78 00 00 00 00 00 00 01 02 03');
   });
 
-  it('are either read or refused when damaged, and what is read can be written', () => {
+  it('are either read or refused when damaged, and what is read can be written', async () => {
     const methodBytesArb = methodArb.map(method => {
       const writer = new AmqpWriter();
       writeMethod(writer, method);
       return writer.finish();
     });
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(methodBytesArb), bytes => {
         const method = decodeMethod(bytes, 0, bytes.length);
         if (isAmqpError(method)) expect(['syntax-error', 'frame-error', 'command-invalid']).toContain(method.reply);
@@ -162,16 +162,16 @@ describe('methods', () => {
 const author = (user: string) => ({ user, mayImpersonate: false });
 
 describe('basic properties', () => {
-  it('come out as they went in', () => {
-    fc.assert(
+  it('come out as they went in', async () => {
+    await fc.assert(
       fc.property(propertiesArb, properties => {
         expect(decodeProperties(encodeProperties(properties))).toEqual(properties);
       }),
     );
   });
 
-  it('are accepted from a publisher exactly when they can be decoded', () => {
-    fc.assert(
+  it('are accepted from a publisher exactly when they can be decoded', async () => {
+    await fc.assert(
       fc.property(damaged(propertiesArb.map(encodeProperties)), bytes => {
         const decoded = decodeProperties(bytes);
         const error = checkPublished(bytes, 0, bytes.length, author(decoded?.userId ?? ''));
@@ -201,8 +201,8 @@ describe('basic properties', () => {
     expect(checkPublished(bytes, 0, bytes.length, { user: 'guest', mayImpersonate: true })).toBeUndefined();
   });
 
-  it('get the delivery count in addition to the other headers', () => {
-    fc.assert(
+  it('get the delivery count in addition to the other headers', async () => {
+    await fc.assert(
       fc.property(propertiesArb, fc.nat(), (properties, count) => {
         const headers = decodeProperties(withDeliveryCount(encodeProperties(properties), count))?.headers;
         expect(headers?.get('x-delivery-count')).toEqual({ type: 'int64', value: BigInt(count) });
@@ -213,17 +213,17 @@ describe('basic properties', () => {
     );
   });
 
-  it('tell their priority without being decoded', () => {
-    fc.assert(
+  it('tell their priority without being decoded', async () => {
+    await fc.assert(
       fc.property(propertiesArb, properties => {
         expect(priorityOf(encodeProperties(properties))).toBe(properties.priority);
       }),
     );
   });
 
-  it('get the offset in a stream in addition to the other headers, instead of one that the publisher has set', () => {
+  it('get the offset in a stream in addition to the other headers, instead of one that the publisher has set', async () => {
     const ownArb = fc.option(fc.constant<FieldValue>({ type: 'string', value: 'mine' }), { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(propertiesArb, ownArb, fc.nat({ max: 2 ** 48 }), (properties, own, offset) => {
         const headers = own && new Map([...(properties.headers ?? []), ['x-stream-offset', own] as const]);
         const published = headers === undefined ? properties : { ...properties, headers };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Delivery } from '../../../../src/broker/port/broker.ts';
 import { ByteWriter, bytesEqual, utf8Encode } from '../../../../src/lib/bytes.ts';
@@ -46,8 +46,8 @@ function parse(chunks: readonly Uint8Array[], refuse: (count: number) => boolean
 }
 
 describe('the frame parser', () => {
-  it('finds the same frames however the bytes are cut, and whenever the reader stops', () => {
-    fc.assert(
+  it('finds the same frames however the bytes are cut, and whenever the reader stops', async () => {
+    await fc.assert(
       fc.property(
         fc.array(frameArb, { maxLength: 12 }),
         fc.array(fc.nat()),
@@ -68,8 +68,8 @@ describe('the frame parser', () => {
     );
   });
 
-  it('gives the frames before a wrong byte and then the error, however the bytes are cut', () => {
-    fc.assert(
+  it('gives the frames before a wrong byte and then the error, however the bytes are cut', async () => {
+    await fc.assert(
       fc.property(fc.array(frameArb, { maxLength: 5 }), fc.array(fc.nat()), (frames, places) => {
         const good = frames.map(({ type, channel, payload }) => frameBytes(type, channel, payload));
         const bytes = joined(new Uint8Array(PROTOCOL_HEADER), ...good, new Uint8Array([9, 1, 2, 3]));
@@ -121,9 +121,9 @@ function block(exchange: string, routingKey: string, properties: Uint8Array, bod
 }
 
 describe('the frame writer', () => {
-  it('writes deliveries that a client reads as they were published, split by frame-max', () => {
+  it('writes deliveries that a client reads as they were published, split by frame-max', async () => {
     const bodyArb = fc.array(fc.uint8Array({ maxLength: 9000 }), { minLength: 1, maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(shortstrArb, shortstrArb, propertiesArb, bodyArb, (exchange, routingKey, properties, body) => {
         const writer = newWriter(FRAME_BYTES_MAX);
         const encoded = encodeProperties(properties);
@@ -236,9 +236,9 @@ describe('the content assembler', () => {
     expect(assembler.begin()).toMatchObject({ reply: UNEXPECTED });
   });
 
-  it('gathers a body of any frames over any chunks', () => {
+  it('gathers a body of any frames over any chunks', async () => {
     const bodyArb = fc.nat(60_000).map(length => Uint8Array.from({ length }, (_, i) => (i * 31) & 255));
-    fc.assert(
+    await fc.assert(
       fc.property(
         bodyArb,
         fc.array(fc.nat(), { maxLength: 20 }),

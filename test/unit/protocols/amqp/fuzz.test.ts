@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, it } from 'vitest';
 import { PROTOCOL_HEADER } from '../../../../src/protocols/amqp/spec.ts';
 import { cut, methodArb } from '../../../harness/clients/amqp-arbitraries.ts';
@@ -43,7 +43,7 @@ async function feedAll(
 describe('whatever a client sends', () => {
   it('an open connection answers in order, closes properly or carries on, and never throws', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         conversationArb,
         fc.array(fc.nat(), { maxLength: 4 }),
         fc.array(fc.boolean()),
@@ -65,7 +65,7 @@ describe('whatever a client sends', () => {
         ),
     );
     await fc.assert(
-      fc.asyncProperty(helloArb, fc.array(fc.nat(), { maxLength: 4 }), async (bytes, places) => {
+      fc.property(helloArb, fc.array(fc.nat(), { maxLength: 4 }), async (bytes, places) => {
         await feedAll(new TestConnection(), cut(bytes, places), []);
       }),
       { numRuns: runs(1000) },

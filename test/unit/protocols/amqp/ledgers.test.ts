@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { BrokerSession } from '../../../../src/broker/port/broker.ts';
 import { ConfirmLedger } from '../../../../src/protocols/amqp/confirm-ledger.ts';
@@ -29,7 +29,7 @@ describe('publisher confirms', () => {
     }
   }
 
-  it('tell the client each outcome once and truly, in whatever order and ranges they come', () => {
+  it('tell the client each outcome once and truly, in whatever order and ranges they come', async () => {
     const stepArb = fc.oneof(
       fc.record({ do: fc.constant('publish' as const), count: fc.integer({ min: 1, max: 400 }) }),
       fc.record({
@@ -39,7 +39,7 @@ describe('publisher confirms', () => {
       }),
       fc.constant({ do: 'flush' as const }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(stepArb, { size: 'large', maxLength: 60 }), steps => {
         const ledger = new ConfirmLedger();
         const client = new ConfirmClient();
@@ -93,7 +93,7 @@ describe('publisher confirms', () => {
 });
 
 describe('delivery tags', () => {
-  it('stand for what was delivered until it is settled, as in a plain list', () => {
+  it('stand for what was delivered until it is settled, as in a plain list', async () => {
     const actionArb = fc.oneof(
       fc.record({
         do: fc.constant('add' as const),
@@ -104,7 +104,7 @@ describe('delivery tags', () => {
       fc.record({ do: fc.constant('settle' as const), tag: fc.nat(2000), multiple: fc.boolean() }),
       fc.record({ do: fc.constant('forget' as const), consumer: fc.integer({ min: 1, max: 3 }) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(actionArb, { maxLength: 40 }), actions => {
         const ledger = new DeliveryLedger();
         let model: { tag: number; consumer: number; number: number; isGone: boolean }[] = [];
@@ -149,13 +149,13 @@ describe('delivery tags', () => {
 });
 
 describe('settlements', () => {
-  it('reach the broker in runs that hold the same settlements in the same order per consumer', () => {
+  it('reach the broker in runs that hold the same settlements in the same order per consumer', async () => {
     const settlementArb = fc.record({
       consumer: fc.integer({ min: 1, max: 3 }),
       number: fc.integer({ min: 1, max: 6 }),
       how: fc.constantFrom('settle' as const, 'return' as const, 'discard' as const),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(settlementArb), settlements => {
         const told: string[] = [];
         const session = {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { encodeProperties } from '../../../../src/message/properties.ts';
@@ -20,38 +20,33 @@ describe('a stream of publishes', () => {
       frames: fc.array(fc.nat(), { maxLength: 3 }),
     });
     await fc.assert(
-      fc.asyncProperty(
-        fc.array(messageArb),
-        fc.array(fc.nat()),
-        fc.array(fc.boolean()),
-        async (messages, places, holds) => {
-          const connection = await openConnection();
-          const declares = ['q', 'other'].map(queue =>
-            methodBytes(1, { ...declare, queue, noWait: true, arguments: new Map() }),
-          );
-          const publishes = messages.map(({ queue, properties, body, frames }) => {
-            const pieces = cut(body, frames).filter(piece => piece.length > 0);
-            const whole = contentBytes(1, publishTo(queue), properties, body);
-            const bodyStart = whole.length - body.length - 8;
-            return joined(whole.slice(0, bodyStart), ...pieces.map(piece => frameBytes(3, 1, piece)));
-          });
-          const stream = joined(...declares, ...publishes);
-          for (const [i, chunk] of cut(stream, places).entries()) {
-            if (holds[i] === true) connection.broker.hold({ kind: 'backlog' });
-            connection.push(chunk);
-            if (holds[i] !== true) continue;
-            await connection.turn();
-            connection.broker.resume();
-            await connection.turn();
-          }
+      fc.property(fc.array(messageArb), fc.array(fc.nat()), fc.array(fc.boolean()), async (messages, places, holds) => {
+        const connection = await openConnection();
+        const declares = ['q', 'other'].map(queue =>
+          methodBytes(1, { ...declare, queue, noWait: true, arguments: new Map() }),
+        );
+        const publishes = messages.map(({ queue, properties, body, frames }) => {
+          const pieces = cut(body, frames).filter(piece => piece.length > 0);
+          const whole = contentBytes(1, publishTo(queue), properties, body);
+          const bodyStart = whole.length - body.length - 8;
+          return joined(whole.slice(0, bodyStart), ...pieces.map(piece => frameBytes(3, 1, piece)));
+        });
+        const stream = joined(...declares, ...publishes);
+        for (const [i, chunk] of cut(stream, places).entries()) {
+          if (holds[i] === true) connection.broker.hold({ kind: 'backlog' });
+          connection.push(chunk);
+          if (holds[i] !== true) continue;
           await connection.turn();
-          for (const name of ['q', 'other']) {
-            const sent = messages.filter(({ queue }) => queue === name);
-            const stored = connection.broker.queues.get(name)!.ready.map(({ content }) => content);
-            expect(stored).toEqual(sent.map(({ properties, body }) => blockOf(name, properties, body)));
-          }
-        },
-      ),
+          connection.broker.resume();
+          await connection.turn();
+        }
+        await connection.turn();
+        for (const name of ['q', 'other']) {
+          const sent = messages.filter(({ queue }) => queue === name);
+          const stored = connection.broker.queues.get(name)!.ready.map(({ content }) => content);
+          expect(stored).toEqual(sent.map(({ properties, body }) => blockOf(name, properties, body)));
+        }
+      }),
       { numRuns: runs(200) },
     );
   });

@@ -85,7 +85,7 @@ function converse(port: number, bytes: Uint8Array): Promise<string> {
   return new Promise(resolve => {
     const socket = connectSocket(port, '127.0.0.1');
     const received: Buffer[] = [];
-    socket.on('data', chunk => received.push(chunk));
+    socket.on('data', (chunk: Buffer) => received.push(chunk));
     socket.on('close', () => resolve(Buffer.concat(received).toString('latin1')));
     socket.write(bytes);
   });

@@ -1,6 +1,6 @@
 import { connect, constants } from 'node:http2';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DeclareQueueRequestSchema } from '../../../../src/gen/warren/v1/broker_pb.ts';
 import { shapeOf } from '../../../../src/protocols/grpc/request-shape.ts';
@@ -36,9 +36,9 @@ it('refuses calls of a connection without a login that hold too much', async () 
   client.destroy();
 });
 
-it('counts the values of any bytes without an exception', () => {
+it('counts the values of any bytes without an exception', async () => {
   expect(shapeOf(DeclareQueueRequestSchema, nested(31), 100)).toEqual({ values: 64 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(100), fc.uint8Array(), (at, bytes) => {
       const garbled = Buffer.concat([nested(31).subarray(0, at), bytes]);
       const shape = shapeOf(DeclareQueueRequestSchema, garbled, 1_000);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ConfirmMode, PublishStatus } from '../../../../src/gen/warren/v1/broker_pb.ts';
 import { OutcomeLedger } from '../../../../src/protocols/grpc/outcome-ledger.ts';
@@ -19,8 +19,8 @@ const rangesArb = fc
   });
 
 describe('outcomes of published messages', () => {
-  it('are told once each, and the watermark is where the first gap is', () => {
-    fc.assert(
+  it('are told once each, and the watermark is where the first gap is', async () => {
+    await fc.assert(
       fc.property(rangesArb, fc.integer({ min: 1, max: 4 }), ({ count, ranges }, every) => {
         const ledger = new OutcomeLedger(ConfirmMode.EACH);
         for (let i = 0; i < count; i++) ledger.nextNumber();

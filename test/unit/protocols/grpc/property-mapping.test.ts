@@ -1,5 +1,5 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MessageSchema } from '../../../../src/gen/warren/v1/message_pb.ts';
 import { ByteWriter, utf8Encode } from '../../../../src/lib/bytes.ts';
@@ -56,15 +56,15 @@ function block(exchange: string, routingKey: string, properties: Uint8Array, bod
 }
 
 describe('properties of messages between AMQP and gRPC', () => {
-  it('keep every header with its type, there and back', () => {
-    fc.assert(
+  it('keep every header with its type, there and back', async () => {
+    await fc.assert(
       fc.property(tableArb, table => {
         expect(toFieldTable(overTheWire(fromFieldTable(table)))).toEqual({ ok: true, value: table });
       }),
     );
   });
 
-  it('keep everything else, and only an absent delivery mode gets a default', () => {
+  it('keep everything else, and only an absent delivery mode gets a default', async () => {
     const shortArb = fc.string({ maxLength: 40 });
     const propertiesArb: fc.Arbitrary<BasicProperties> = fc.record(
       {
@@ -85,7 +85,7 @@ describe('properties of messages between AMQP and gRPC', () => {
       },
       { requiredKeys: [] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(propertiesArb, fc.uint8Array(), (properties, body) => {
         const content = block('an exchange', 'a key', encodeProperties(properties), body);
         const message = mapping.toMessage(content, []);

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UnsettledDeliveries } from '../../../../src/protocols/grpc/unsettled-deliveries.ts';
 
 describe('unsettled deliveries', () => {
-  it('are each taken at most once, whatever ranges a client names', () => {
+  it('are each taken at most once, whatever ranges a client names', async () => {
     const settleArb = fc.record({ first: fc.nat(25), last: fc.nat(25) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(20), fc.array(settleArb, { maxLength: 20 }), (count, settles) => {
         const unsettled = new UnsettledDeliveries();
         const left = new Set<number>();

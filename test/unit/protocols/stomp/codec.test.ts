@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { OutputPool } from '../../../../src/lib/memory-pool.ts';
 import { OutputBuffer } from '../../../../src/protocols/socket/output-buffer.ts';
@@ -43,8 +43,8 @@ function parseAll(bytes: Uint8Array, cuts: readonly number[], version: Version |
 }
 
 describe('frames', () => {
-  it('are read as they were written, however their bytes are cut', () => {
-    fc.assert(
+  it('are read as they were written, however their bytes are cut', async () => {
+    await fc.assert(
       fc.property(
         fc.array(frameArb, { maxLength: 5 }),
         fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }),
@@ -105,9 +105,9 @@ describe('frames', () => {
     expect(parseAll(Buffer.from(text), [10_000], '1.2')).toEqual([`${detail}\n`]);
   });
 
-  it('of any bytes are read or refused, and nothing else happens', () => {
+  it('of any bytes are read or refused, and nothing else happens', async () => {
     const piece = fc.constantFrom('SEND', '\n', '\n\n', ':', '\0', '\\', '\r', 'content-length:3', 'x', '\u{1f600}');
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(piece, { maxLength: 30 }),
         fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1 }),

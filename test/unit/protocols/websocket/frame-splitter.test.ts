@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { FrameSplitter } from '../../../../src/protocols/websocket/frame-splitter.ts';
 
@@ -23,9 +23,9 @@ function split(bytes: readonly number[], chunkBytes = bytes.length) {
   return seen;
 }
 
-it('passes on text that frames, pings and chunks cut anywhere', () => {
+it('passes on text that frames, pings and chunks cut anywhere', async () => {
   const text = fc.string({ unit: 'binary', maxLength: 100, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.nat(400), fc.integer({ min: 1, max: 50 }), (text, cut, chunkBytes) => {
       const bytes = [...Buffer.from(text)];
       const frames = [

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ReturnedPositions } from '../../../../src/queue/pages/returned-positions.ts';
 
 describe('returned messages', () => {
-  it('come out in the order of the queue, whatever the order in which they were returned', () => {
+  it('come out in the order of the queue, whatever the order in which they were returned', async () => {
     const positionsArb = fc.uniqueArray(fc.nat({ max: 2 ** 31 }), { maxLength: 200, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(positionsArb, fc.nat({ max: 100 }), (positions, takenEarly) => {
         const returned = new ReturnedPositions();
         for (const position of positions) returned.push(position);

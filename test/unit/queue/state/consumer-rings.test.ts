@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { consumerId } from '../../../../src/lib/ids.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
@@ -54,12 +54,12 @@ describe('consumers with priorities', () => {
     expect(driver.deliveries(came).map(({ consumer }) => consumer)).toEqual([2, 2, 1]);
   });
 
-  it('never have a message that one above them could take, while consumers come and go', () => {
+  it('never have a message that one above them could take, while consumers come and go', async () => {
     const stepArb = fc.oneof(
       fc.record({ do: fc.constant('consume' as const), priority: fc.integer({ min: -2, max: 2 }) }),
       fc.record({ do: fc.constantFrom('publish' as const, 'settle' as const), consumer: fc.nat({ max: 9 }) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(stepArb, { maxLength: 40 }), steps => {
         const driver = new ShardDriver();
         driver.run(ALICE, declare());

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../../src/lib/bytes.ts';
 import { queueId } from '../../../../src/lib/ids.ts';
@@ -32,13 +32,13 @@ it.each([
   },
 );
 
-it('keeps the dead letters that were not taken, in order, however long one of them stays', () => {
+it('keeps the dead letters that were not taken, in order, however long one of them stays', async () => {
   const step = fc.oneof(
     { weight: 3, arbitrary: fc.record({ add: fc.integer({ min: 1, max: 300 }) }) },
     { weight: 2, arbitrary: fc.record({ takeFirst: fc.integer({ min: 1, max: 400 }) }) },
     fc.record({ take: fc.nat(1_000) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), steps => {
       let box = new DeadLetterBox(queueId(7), CONFIG);
       const model = new Map<number, PendingDeadLetter>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ProposalBuffer } from '../../../../src/replication/replica/proposal-buffer.ts';
 
@@ -19,8 +19,8 @@ describe('ProposalBuffer', () => {
     expect(waiting.isEmpty).toBe(true);
   });
 
-  it('keeps the order and loses nothing, in entries that are never too long', () => {
-    fc.assert(
+  it('keeps the order and loses nothing, in entries that are never too long', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 48 }), { maxLength: 50 }), lengths => {
         const waiting = buffer(10_000);
         const all = lengths.map((length, i) => new Uint8Array(length).fill(i));

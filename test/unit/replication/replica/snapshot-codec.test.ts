@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type ChunkPieces,
@@ -44,8 +44,8 @@ function chunksOf(items: readonly SnapshotItem[], chunkBytes: number): Uint8Arra
 }
 
 describe('the stream of a snapshot', () => {
-  it('gives back every item, wherever chunks are cut', () => {
-    fc.assert(
+  it('gives back every item, wherever chunks are cut', async () => {
+    await fc.assert(
       fc.property(fc.array(item), fc.integer({ min: 1, max: 500 }), (items, chunkBytes) => {
         const reader = new SnapshotReader();
         const chunks = chunksOf(items, chunkBytes);
@@ -67,8 +67,8 @@ describe('the stream of a snapshot', () => {
     expect(chunks.map(chunk => reader.add(chunk)!.length)).toEqual([1, 1, 1, 2]);
   });
 
-  it('never passes for whole when a byte was changed on the way', () => {
-    fc.assert(
+  it('never passes for whole when a byte was changed on the way', async () => {
+    await fc.assert(
       fc.property(fc.array(item, { minLength: 1 }), fc.nat(), fc.integer({ min: 1, max: 255 }), (items, at, by) => {
         const [stream] = chunksOf(items, 1 << 20);
         const damaged = stream!.slice();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { baseOf, type TrailingWindow } from '../../../../src/replication/replica/trailing-window.ts';
 
@@ -35,7 +35,7 @@ describe('where the log begins', () => {
     expect(baseOf({ ...usual, offered: 5_000, catchUpFloor: 7_000 })).toBe(7_000);
   });
 
-  it('is never behind the checkpoint, whatever is asked for', () => {
+  it('is never behind the checkpoint, whatever is asked for', async () => {
     const index = fc.nat(20_000);
     const window = fc.record({
       checkpointed: fc.constant(10_000),
@@ -46,7 +46,7 @@ describe('where the log begins', () => {
       followers: fc.array(fc.record({ match: index, recentlyActive: fc.boolean() })),
       offered: fc.option(index, { nil: undefined }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(window, one => {
         expect(baseOf(one)).toBeLessThanOrEqual(one.checkpointed);
       }),

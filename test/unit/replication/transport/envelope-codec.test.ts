@@ -1,5 +1,5 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Envelope, EnvelopeSchema } from '../../../../src/gen/node_pb.ts';
 import { bytesEqual } from '../../../../src/lib/bytes.ts';
@@ -50,8 +50,8 @@ function read(message: Uint8Array): { frames: PlainFrame[]; isDamaged: boolean }
 const framesArb = fc.array(frameArb, { maxLength: 8 });
 
 describe('the envelope codec', () => {
-  it('writes the bytes that the generated code writes', () => {
-    fc.assert(
+  it('writes the bytes that the generated code writes', async () => {
+    await fc.assert(
       fc.property(framesArb, frames => {
         const bytes = toBinary(EnvelopeSchema, create(EnvelopeSchema, { frames: [...frames] }));
         expect(bytesEqual(write(frames), bytes)).toBe(true);
@@ -59,8 +59,8 @@ describe('the envelope codec', () => {
     );
   });
 
-  it('reads what the generated code writes', () => {
-    fc.assert(
+  it('reads what the generated code writes', async () => {
+    await fc.assert(
       fc.property(framesArb, frames => {
         const bytes = toBinary(EnvelopeSchema, create(EnvelopeSchema, { frames: [...frames] }));
         const ours = read(bytes);
@@ -73,8 +73,8 @@ describe('the envelope codec', () => {
     );
   });
 
-  it('agrees with the generated code about damaged bytes, and never reads outside them', () => {
-    fc.assert(
+  it('agrees with the generated code about damaged bytes, and never reads outside them', async () => {
+    await fc.assert(
       fc.property(
         framesArb,
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 }),

@@ -17,7 +17,7 @@ it('finds the same messages however the bytes are cut', () => {
   for (const partMax of [1, 2, 7, 400, bytes.length]) {
     const found: Buffer[] = [];
     const reader = new MessageReader(message => found.push(Buffer.from(message)));
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = at + 1 + Math.floor(random.next() * partMax);
       expect(reader.read(Buffer.from(bytes.subarray(at, end)))).toBe(true);
       at = end;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter, UINT48_MAX } from '../../../../src/lib/bytes.ts';
 import { type NodeId, nodeId } from '../../../../src/lib/ids.ts';
@@ -96,16 +96,16 @@ const messageArb: fc.Arbitrary<RaftMessage> = fc.oneof(
 );
 
 describe('Raft messages as bytes', () => {
-  it('come back as they went', () => {
-    fc.assert(
+  it('come back as they went', async () => {
+    await fc.assert(
       fc.property(messageArb, message => {
         expect(decodeRaftMessage(encode(message))).toEqual(message);
       }),
     );
   });
 
-  it('are not taken when they are cut short or go on', () => {
-    fc.assert(
+  it('are not taken when they are cut short or go on', async () => {
+    await fc.assert(
       fc.property(messageArb, fc.nat(), (message, seed) => {
         const bytes = encode(message);
         expect(decodeRaftMessage(bytes.subarray(0, seed % bytes.length))).toBeUndefined();
@@ -114,8 +114,8 @@ describe('Raft messages as bytes', () => {
     );
   });
 
-  it('never make the decoder fail, whatever the bytes', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), bytes => void decodeRaftMessage(bytes)));
+  it('never make the decoder fail, whatever the bytes', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), bytes => void decodeRaftMessage(bytes)));
   });
 
   it('are not taken when terms of entries go down or above the message', () => {

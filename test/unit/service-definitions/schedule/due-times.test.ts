@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   CronTimes,
@@ -68,7 +68,7 @@ it('an interval is due again and again, first one interval after the beginning',
   expect(['90s', '7d', '0m', '5', '1x', '-1s'].map(intervalMs)).toEqual([90_000, 604_800_000, ...Array(4)]);
 });
 
-it('the latest times are those that come one after the other', () => {
+it('the latest times are those that come one after the other', async () => {
   const times = fc.constantFrom<DueTimes>(
     new IntervalTimes(ms('2026-03-01T00:00:00Z'), 7_000),
     cron('*/7 * * * *'),
@@ -77,7 +77,7 @@ it('the latest times are those that come one after the other', () => {
     cron('* * * * * *'),
   );
   const someTime = fc.integer({ min: ms('2026-03-27T00:00:00Z'), max: ms('2026-03-31T00:00:00Z') });
-  fc.assert(
+  await fc.assert(
     fc.property(times, someTime, fc.integer({ min: 1, max: 30 }), (one, throughMs, count) => {
       const latest = one.latest(count, throughMs);
       expect(latest).toHaveLength(count);

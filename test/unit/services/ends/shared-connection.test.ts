@@ -56,7 +56,7 @@ function serve(socket: Socket): void {
   };
   let isGreeted = false;
   socket.on('error', () => {});
-  socket.on('data', chunk => {
+  socket.on('data', (chunk: Buffer) => {
     if (!isGreeted) answer(0, START);
     parser.push(isGreeted ? chunk : chunk.subarray(HEADER_BYTES));
     isGreeted = true;

@@ -114,7 +114,7 @@ describe('refused rows of more groups than the window has places', () => {
 
   /** Claims and publishes rows until no more are found. */
   const work = (accepts: (row: ClaimedRow) => boolean): void => {
-    for (let hasFound = true; hasFound; ) {
+    for (let hasFound = true; hasFound;) {
       const full = new Set(lanes.full.map(({ group, routingKey }) => group ?? routingKey));
       const found = table.filter(({ group, routingKey }) => !full.has(group ?? routingKey));
       steps++;

@@ -4,7 +4,7 @@ import { RateLimiter } from '../../../../src/services/task/rate-limiter.ts';
 /** Returns the number of messages that pass in this time if one always waits. */
 function gone(pace: RateLimiter, fromMs: number, toMs: number): number {
   let count = 0;
-  for (let nowMs = fromMs; nowMs < toMs; ) {
+  for (let nowMs = fromMs; nowMs < toMs;) {
     const waitMs = pace.waitMs(nowMs);
     if (waitMs === 0) count++;
     nowMs += waitMs;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { lockReasonOf } from '../../../../../src/broker/access/directory/entry.ts';
 
@@ -35,8 +35,8 @@ it.each([
   else expect(lock).toMatch(reason);
 });
 
-it('an account ends exactly at its pwdEndTime', () => {
-  fc.assert(
+it('an account ends exactly at its pwdEndTime', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 33 }), seconds => {
       const text = new Date(seconds * 1_000).toISOString().replace(/[-T:]|\.000/g, '');
       const entry = { name: 'cn=a', attributes: new Map([['pwdendtime', [text]]]) };

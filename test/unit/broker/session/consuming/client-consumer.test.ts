@@ -21,7 +21,7 @@ async function clientOf(messages: number): Promise<Client> {
 
 /** The client's socket takes messages until no more come. */
 async function takeAll(client: Client): Promise<number> {
-  for (let before = -1; before < client.taken.length; ) {
+  for (let before = -1; before < client.taken.length;) {
     before = client.taken.length;
     await client.flush();
   }
@@ -54,7 +54,7 @@ it.each([0, 1])(
     if (settled > 0) client.session.settle(1, 1, 1, 'settle');
     client.session.setConsumerPrefetch(1, 64);
     await takeAll(client);
-    for (let done = settled; client.taken.length > done; ) {
+    for (let done = settled; client.taken.length > done;) {
       const taken = client.taken.length;
       client.session.settle(1, done + 1, taken, 'settle');
       done = taken;

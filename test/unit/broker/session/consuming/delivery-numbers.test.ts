@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DeliveryNumbers } from '../../../../../src/broker/session/consuming/delivery-numbers.ts';
 
-it('finds the partition of each delivery that the client holds, and its number there', () => {
+it('finds the partition of each delivery that the client holds, and its number there', async () => {
   const step = fc.record({ part: fc.nat(2), count: fc.nat(3), skipped: fc.nat(2), settles: fc.nat(4), at: fc.nat() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), steps => {
       const numbers = new DeliveryNumbers<number>(false);
       const lasts = [0, 0, 0];

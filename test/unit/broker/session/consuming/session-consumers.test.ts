@@ -32,7 +32,7 @@ describe('consuming', () => {
     begin({ aheadBytesFirst: 100 });
     const client = await Client.connect();
     const takeAll = async (): Promise<void> => {
-      for (let before = -1; before < client.taken.length; ) {
+      for (let before = -1; before < client.taken.length;) {
         before = client.taken.length;
         await client.flush();
       }

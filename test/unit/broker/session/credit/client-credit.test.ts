@@ -16,7 +16,7 @@ const bodies = ({ taken }: Client): string => taken.map(({ body }) => body).join
 
 /** The socket takes everything, until nothing more comes. */
 async function takeAll(client: Client): Promise<void> {
-  for (let before = -1; before < client.taken.length; ) {
+  for (let before = -1; before < client.taken.length;) {
     before = client.taken.length;
     await client.flush();
   }

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Frame, FrameParser, Protocol } from '../../../../../src/protocols/amqp10/codec/frame-parser.ts';
 import { Payload } from '../../../../../src/protocols/amqp10/codec/frame-writer.ts';
@@ -50,7 +50,7 @@ const conversation = framesOf(writer => {
 });
 
 describe('frames of AMQP 1.0', () => {
-  it('are the same however their bytes are cut', () => {
+  it('are the same however their bytes are cut', async () => {
     const whole = parsed([conversation]);
     expect(whole.error).toBeUndefined();
     expect(whole.frames).toMatchObject([
@@ -59,7 +59,7 @@ describe('frames of AMQP 1.0', () => {
       { performative: undefined },
       { channel: 3, performative: { code: Code.transfer, handle: 1, deliveryId: 2 }, payload: Uint8Array.of(2, 3) },
     ]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(conversation.length)), cuts => {
         const places = [0, ...cuts.sort((a, b) => a - b), conversation.length];
         const chunks = places.slice(1).map((end, i) => conversation.slice(places[i], end));
@@ -96,8 +96,8 @@ describe('frames of AMQP 1.0', () => {
     expect(parsed([bytes]).error).toBe(condition);
   });
 
-  it('takes any bytes without an error', () => {
-    fc.assert(
+  it('takes any bytes without an error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), bytes => {
         parsed([conversation.slice(0, 8), bytes]);
         parsed([conversation.slice(0, 8), Uint8Array.of(0, 0, 0, bytes.length + 8, 2, 0, 0, 0), bytes]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AmqpReader } from '../../../../../src/message/primitives.ts';
 import { symbol, type Value } from '../../../../../src/protocols/amqp10/codec/value.ts';
@@ -17,8 +17,8 @@ function read(bytes: Uint8Array): Value | undefined {
 const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text.replaceAll(' ', ''), 'hex'));
 
 describe('values of AMQP 1.0', () => {
-  it('come back as they were, every type and nested', () => {
-    fc.assert(
+  it('come back as they were, every type and nested', async () => {
+    await fc.assert(
       fc.property(valueArb, value => {
         const bytes = encodeValue(value);
         expect(read(bytes)).toEqual(value);
@@ -73,8 +73,8 @@ describe('values of AMQP 1.0', () => {
     expect(read(encodeValue({ type: 'list', value: [value] }))).toBeUndefined();
   });
 
-  it('takes any bytes without an error', () => {
-    fc.assert(
+  it('takes any bytes without an error', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
         read(bytes);
       }),

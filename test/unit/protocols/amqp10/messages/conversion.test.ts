@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Delivery, NO_OFFSET } from '../../../../../src/broker/port/broker.ts';
 import { ByteWriter, utf8Encode } from '../../../../../src/lib/bytes.ts';
@@ -154,8 +154,8 @@ describe('messages of AMQP 1.0 for its own clients', () => {
     }
   });
 
-  it('keep application properties and values of every type', () => {
-    fc.assert(
+  it('keep application properties and values of every type', async () => {
+    await fc.assert(
       fc.property(valueArb, fc.array(valueArb), (value, list) => {
         const bare = encoded(
           section(Section.applicationProperties, map(list.map((one, i) => [string(`p${i}`), one]))),
@@ -262,7 +262,7 @@ describe('messages of AMQP 1.0 for its own clients', () => {
     expect(new PublishedMessage().read(bytes, HEAD_BYTES_MAX, AUTHOR)?.condition).toBe(condition);
   });
 
-  it('are refused or taken, whatever their bytes are', () => {
+  it('are refused or taken, whatever their bytes are', async () => {
     const sound = encoded(
       composite(Section.header, [boolean(true)]),
       annotations,
@@ -271,7 +271,7 @@ describe('messages of AMQP 1.0 for its own clients', () => {
       data('hello'),
       footer,
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(sound.length - 1), fc.nat(255)), { maxLength: 4 }), damages => {
         const bytes = sound.slice();
         for (const [place, value] of damages) bytes[place] = value;

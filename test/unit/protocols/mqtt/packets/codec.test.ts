@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { generate, type Packet as LibraryPacket, parser } from 'mqtt-packet';
 import { describe, expect, it } from 'vitest';
 import { OutputPool } from '../../../../../src/lib/memory-pool.ts';
@@ -82,8 +82,8 @@ const CONNECT = generate({
 });
 
 describe('packets', () => {
-  it('are read as a library writes them, however their bytes are cut', () => {
-    fc.assert(
+  it('are read as a library writes them, however their bytes are cut', async () => {
+    await fc.assert(
       fc.property(
         fc.array(packetArb, { maxLength: 8 }),
         fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 }),
@@ -115,8 +115,8 @@ describe('packets', () => {
     );
   });
 
-  it('are written as a library reads them', () => {
-    fc.assert(
+  it('are written as a library reads them', async () => {
+    await fc.assert(
       fc.property(topicArb, fc.uint8Array({ maxLength: 40_000 }), qosArb, idArb, (topic, payload, qos, id) => {
         const output = new OutputBuffer(new OutputPool(), () => {});
         const writer = new PacketWriter(output, 4);
@@ -178,12 +178,12 @@ describe('packets', () => {
     expect(parsing.error?.text).toBe('packet of 1026 bytes; at most 1000');
   });
 
-  it('that are too large lose their payload where a client would send them again, however they are cut', () => {
+  it('that are too large lose their payload where a client would send them again, however they are cut', async () => {
     const text = (topic: string, payload: string, qos: 0 | 1) =>
       generate({ cmd: 'publish', topic, payload, qos, messageId: 7, dup: false, retain: false });
     const bytes = Buffer.concat([text('a/b', 'x'.repeat(300), 1), text('c', 'y'.repeat(300), 0), text('d', 'good', 1)]);
     const connect = generate({ cmd: 'connect', clientId: 'c', protocolId: 'MQTT', protocolVersion: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 200 }), { minLength: 1 }), lengths => {
         const parser = new PacketParser(100);
         parser.push(connect);
@@ -214,7 +214,7 @@ describe('packets', () => {
     );
   });
 
-  it('of any bytes are read or refused, and nothing else happens', () => {
+  it('of any bytes are read or refused, and nothing else happens', async () => {
     const anyPacket = fc.tuple(
       fc.integer({ min: 0, max: 255 }),
       fc.uint8Array({ maxLength: 60 }),
@@ -228,7 +228,7 @@ describe('packets', () => {
         if (bytes.length > start) bytes[start + (at % (bytes.length - start))] = value;
         return [bytes[0]!, bytes.subarray(start), version];
       });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(anyPacket, spoiled), ([head, bytes, version]) => {
         const raw = { type: head >> 4, flags: head & 15, bytes, start: 0, end: bytes.length, isCut: false };
         const packet = decodePacket(raw, version);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   isTopicFilter,
@@ -49,12 +49,12 @@ it.each([
   expect(matches(filter, topic)).toBe(expected);
 });
 
-it('a filter that matches a topic may match whatever the topic begins with', () => {
+it('a filter that matches a topic may match whatever the topic begins with', async () => {
   const textArb = fc.string({ maxLength: 8, unit: fc.constantFrom('a', 'b', '/', '$') });
   const filterArb = fc
     .array(fc.constantFrom('a', 'b', '', '+', '$'), { minLength: 1, maxLength: 4 })
     .chain(levels => fc.constantFrom(levels.join('/'), [...levels, '#'].join('/')));
-  fc.assert(
+  await fc.assert(
     fc.property(filterArb, textArb, fc.nat({ max: 8 }), (filter, topic, length) => {
       fc.pre(matches(filter, topic));
       expect(mayMatch(filter, topic.slice(0, length))).toBe(true);

@@ -33,7 +33,7 @@ const remember = (driver: ShardDriver, ends: readonly KnownEnd[], areAttempts = 
 
 function pagesIn({ machine }: ShardDriver, areAttempts = false): (readonly KnownEnd[])[] {
   const pages = [];
-  for (let from: number | undefined = 0; from !== undefined; ) {
+  for (let from: number | undefined = 0; from !== undefined;) {
     const page = machine.browser.knownEnds(QUEUE, areAttempts, from);
     pages.push(page.ends);
     from = page.next;
