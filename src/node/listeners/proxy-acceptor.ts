@@ -49,9 +49,9 @@ export class ProxyAcceptor {
     );
     let bytes: Buffer = Buffer.alloc(0);
     const read = (): void => {
-      const chunk = socket.read() as Buffer | null;
-      if (chunk === null) return;
-      bytes = Buffer.concat([bytes, chunk]);
+      // Node.js 26 returns one chunk for each call, and announces no chunk twice.
+      for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) bytes = Buffer.concat([bytes, chunk]);
+      if (bytes.length === 0) return;
       const header = readProxyHeader(bytes);
       if (header.found === 'part') return;
       socket.off('readable', read);

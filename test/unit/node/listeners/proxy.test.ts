@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { connect, type Socket } from 'node:net';
+import { connect, Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
@@ -207,4 +207,15 @@ it('passes no health check to a protocol that was reset before it was accepted',
   await answer(next);
   expect(accepted).not.toContain(undefined);
   expect(warnings).toEqual([]);
+});
+
+it('reads a header whose parts have all arrived before it looks', async () => {
+  const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: '127.0.0.1' });
+  onTestFinished(() => void socket.destroy());
+  for (const byte of V1_TCP4) socket.push(Buffer.of(byte));
+  const acceptor = new ProxyAcceptor(
+    { balancers: addressList(['127.0.0.1'])!, isRequired: true },
+    { clock: new SystemClock(), logger: { info() {}, warn() {}, error() {} } },
+  );
+  expect(await new Promise(known => acceptor.admit(socket, known))).toEqual({ address: '192.0.2.7', port: 56_324 });
 });
