@@ -116,7 +116,9 @@ async function firstFailure(
   rmSync(report, { force: true });
   const words = ['run', ...files, '--bail=1', '--maxWorkers=1', '--reporter=json', `--outputFile=${report}`];
   words.push('--project=*units', '--project=*simulation');
-  if (name !== undefined) words.push(`--testNamePattern=^${name.replace(/[^\w ]/g, '\\$&')}$`);
+  // Vitest's report joins the names of a suite and its test with a space, but its filter with " > ".
+  const pattern = name?.replace(/[^\w ]/g, '\\$&').replaceAll(' ', '( | > )');
+  if (pattern !== undefined) words.push(`--testNamePattern=^${pattern}$`);
   // With these variables, random tests are the same in each soak, and have all their cases.
   const variables = { REPLACED_SOURCES: JSON.stringify(replaced), SEED: '1', TEST_RUNS_FACTOR: '1' };
   const { seconds } = await runNode(['node_modules/vitest/vitest.mjs', ...words], variables);
