@@ -8,6 +8,9 @@ updates:
     ignore:
       # From 2.12 on, it refuses strings with invalid UTF-8, which released versions of Warren accept.
       - dependency-name: '@bufbuild/proto*'
+      # The types of the oldest supported Node.js.
+      - dependency-name: '@oldest-types/node'
+        update-types: ['version-update:semver-major']
       # From 9 on, it needs Node.js 22, and the npm package of Warren runs on 20.
       - dependency-name: ldapts
         update-types: ['version-update:semver-major']

@@ -39,6 +39,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     groups: [
       [BUILD],
       [
+        { name: 'types of the oldest Node.js', command: 'tsc -p tsconfig.oldest.json --singleThreaded' },
         { name: 'promises', command: 'npm run --silent tool -- lint-promises' },
         { name: 'simulation', command: 'vitest run --project simulation --project slow-units --project installation' },
       ],

@@ -57,6 +57,7 @@ await runAcceptance('installations', async () => {
     const listed = system.run('dpkg --contents /files/*.deb', files);
     const criteria = [
       fact('no link leaves the package', listed.includes('./usr/bin/warren -> ') && !listed.includes(' -> /')),
+      fact('the package asks for libatomic', system.run('dpkg -f /files/*.deb Depends', files).includes('libatomic1')),
       attempt('Debian package', debian),
     ];
     if (values.quick) return criteria;

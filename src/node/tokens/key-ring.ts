@@ -1,4 +1,4 @@
-import { createPublicKey, createSecretKey, type KeyObject, type webcrypto, X509Certificate } from 'node:crypto';
+import { createPublicKey, createSecretKey, type JsonWebKeyInput, type KeyObject, X509Certificate } from 'node:crypto';
 import { isRecord } from '../../broker/access/tokens/claims.ts';
 import { attempt } from '../../lib/attempt.ts';
 import { decodeText } from '../config/text-input.ts';
@@ -39,7 +39,7 @@ const isKeySet = (value: unknown): value is KeySet => isRecord(value) && Array.i
 const keysOfSet = ({ keys }: KeySet, id?: string): Entry[] =>
   keys.slice(0, KEYS_MAX).flatMap(jwk => {
     if (!isRecord(jwk) || jwk.kty === 'oct' || (jwk.use !== undefined && jwk.use !== 'sig')) return [];
-    const key = attempt(() => createPublicKey({ key: jwk as webcrypto.JsonWebKey, format: 'jwk' }));
+    const key = attempt(() => createPublicKey({ key: jwk as JsonWebKeyInput['key'], format: 'jwk' }));
     return key === undefined ? [] : [[typeof jwk.kid === 'string' ? jwk.kid : id, key] as const];
   });
 
@@ -59,7 +59,7 @@ export function readKeys(bytes: Buffer, id: string): readonly Entry[] {
   return key === undefined ? [] : [[id, key]];
 }
 
-function keyOfJwk(jwk: webcrypto.JsonWebKey): KeyObject | undefined {
+function keyOfJwk(jwk: JsonWebKeyInput['key']): KeyObject | undefined {
   if (jwk.kty === 'oct' && typeof jwk.k === 'string') return createSecretKey(jwk.k, 'base64url');
   return attempt(() => createPublicKey({ key: jwk, format: 'jwk' }));
 }
