@@ -10,7 +10,7 @@ import { only, tests } from '../soak/row.ts';
  */
 const PARTS = {
   'each page of the web UI opens in a browser': only('by any page in the light theme', tests('page', 'look')),
-  'an outbox on PostgreSQL publishes': only('postgresql publishes committed rows', tests('databases', 'outbox')),
+  'an outbox on PostgreSQL publishes': only('postgresql > publishes committed rows', tests('databases', 'outbox')),
   'a shovel moves messages from another cluster': only('takes from a queue elsewhere', tests('own-cluster', 'shovels')),
 };
 
