@@ -82,7 +82,7 @@ it('leaves out another processor whose archive cannot be downloaded', () => {
 it('packs the Node.js of the build unless it needs further libraries, and says which', () => {
   const { runtimes, said } = find(OWN);
   // Distributions and conda-forge link Node.js to libuv and others; the official programs contain them.
-  const isShared = /libuv|libnode|libatomic/.test(execFileSync('ldd', [process.execPath], { encoding: 'utf8' }));
+  const isShared = /libuv|libnode/.test(execFileSync('ldd', [process.execPath], { encoding: 'utf8' }));
   expect(runtimes.map(({ version }) => version)).toEqual(isShared ? [] : [process.versions.node]);
   expect(said).toContain(isShared ? 'it needs the libraries' : `the Node.js ${process.versions.node} of this build`);
 });
