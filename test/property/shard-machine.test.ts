@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { digestOf } from '../../src/lib/digest.ts';
+import { VERSIONS } from '../../src/lib/versions.ts';
 import { TRACKED_ID } from '../../src/message/message-block.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../src/queue/commands/commands.ts';
@@ -335,3 +336,23 @@ const slotsOfQueue = new (class extends Slots {
 })();
 const purgeOf = () => writeOf({ do: 'purge', slot: 0 }, slotsOfQueue, 0);
 const deleteOf = () => writeOf({ do: 'delete', slot: 0, ifUnused: false, ifEmpty: false }, slotsOfQueue, 0);
+
+it.each([
+  [VERSIONS.v1_0_0, 0],
+  [VERSIONS.v1_1_0, 1],
+])(
+  'at version %i, delivers %i urgent messages with a TTL of 0 while an expired one waits for room among the dead letters',
+  (version, held) => {
+    const job = (priority: number) => ({ do: 'enqueue', slots: [0], bytes: 0, group: 0, priority });
+    const deadLetter = { exchange: 'failed', atMostOnce: false };
+    const runner = new ShardRunner({ ...STEP_SHARES, letters: 10 }, version);
+    runner.run(entry({ do: 'declare', slot: 0, messageTtlMs: 0, maxPriority: 1, deadLetter }));
+    runner.run(entry(...Array.from({ length: 10 }, () => job(0))));
+    runner.run(
+      entry({ do: 'consume', slot: 0, consumer: 0, priority: 0, prefetch: 0, through: 10, bytesThrough: 100_000 }),
+    );
+    runner.run(entry(job(1)));
+    const queues = [...runner.model.queues.values()];
+    expect(queues.map(({ ready, consumers }) => [ready.length, consumers[0]!.held.size])).toEqual([[2 - held, held]]);
+  },
+);

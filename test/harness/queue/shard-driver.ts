@@ -131,8 +131,8 @@ export function encodeCommands(writes: readonly Write[]): Uint8Array {
 }
 
 /** Behaves as the newest version does, as in a cluster that this build founded. */
-export const newMachine = (shares?: StepShares): ShardMachine =>
-  new ShardMachine(new ShardState(NEWEST_VERSION), shares);
+export const newMachine = (shares?: StepShares, version = NEWEST_VERSION): ShardMachine =>
+  new ShardMachine(new ShardState(version), shares);
 
 /** A shard with one replica and the log that it applied; sends batches as nodes do. */
 export class ShardDriver {

@@ -10,7 +10,7 @@ import type { ModelListener } from '../../simulation/shards/model/model-state.ts
 import { ShardModel } from '../../simulation/shards/model/shard-model.ts';
 import { checkInvariants } from './invariants.ts';
 import { type BatchStep, HISTORY_SLOTS, nodeOf, Slots, type Step, writeOf } from './shard-actions.ts';
-import { enqueue, ShardDriver, type Write } from './shard-driver.ts';
+import { enqueue, newMachine, ShardDriver, type Write } from './shard-driver.ts';
 import { pendingNameRemovals } from './shard-views.ts';
 
 const NOBODY_LISTENS: ModelListener = {
@@ -39,12 +39,13 @@ export class ShardRunner {
   readonly #deleted = new Set<QueueId>();
   #bodies = 0;
 
-  constructor(shares?: StepShares) {
+  constructor(shares?: StepShares, version = NEWEST_VERSION) {
     this.driver = new ShardDriver(shares);
+    this.driver.machine = newMachine(shares, version);
     const fail = (message: string): never => {
       throw new Error(message);
     };
-    this.model = new ShardModel(NOBODY_LISTENS, fail, shares, NEWEST_VERSION);
+    this.model = new ShardModel(NOBODY_LISTENS, fail, shares, version);
   }
 
   run(step: Step): void {
