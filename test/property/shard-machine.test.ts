@@ -337,22 +337,33 @@ const slotsOfQueue = new (class extends Slots {
 const purgeOf = () => writeOf({ do: 'purge', slot: 0 }, slotsOfQueue, 0);
 const deleteOf = () => writeOf({ do: 'delete', slot: 0, ifUnused: false, ifEmpty: false }, slotsOfQueue, 0);
 
-it.each([
-  [VERSIONS.v1_0_0, 0],
-  [VERSIONS.v1_1_0, 1],
-])(
-  'at version %i, delivers %i urgent messages with a TTL of 0 while an expired one waits for room among the dead letters',
-  (version, held) => {
-    const job = (priority: number) => ({ do: 'enqueue', slots: [0], bytes: 0, group: 0, priority });
-    const deadLetter = { exchange: 'failed', atMostOnce: false };
+describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead letters have no room', version => {
+  const job = (priority: number, ttlMs = 0) => ({ do: 'enqueue', slots: [0], bytes: 0, group: 0, priority, ttlMs });
+  const consumer = {
+    do: 'consume',
+    slot: 0,
+    consumer: 0,
+    priority: 0,
+    prefetch: 0,
+    through: 10,
+    bytesThrough: 100_000,
+  };
+  const isCorrected = version >= VERSIONS.v1_1_0;
+  /** Each entry takes a millisecond. */
+  const deliveredAfter = (...steps: Step[]): number => {
     const runner = new ShardRunner({ ...STEP_SHARES, letters: 10 }, version);
-    runner.run(entry({ do: 'declare', slot: 0, messageTtlMs: 0, maxPriority: 1, deadLetter }));
-    runner.run(entry(...Array.from({ length: 10 }, () => job(0))));
     runner.run(
-      entry({ do: 'consume', slot: 0, consumer: 0, priority: 0, prefetch: 0, through: 10, bytesThrough: 100_000 }),
+      entry({ do: 'declare', slot: 0, maxPriority: 1, deadLetter: { exchange: 'failed', atMostOnce: false } }),
     );
-    runner.run(entry(job(1)));
-    const queues = [...runner.model.queues.values()];
-    expect(queues.map(({ ready, consumers }) => [ready.length, consumers[0]!.held.size])).toEqual([[2 - held, held]]);
-  },
-);
+    for (const step of [entry(...Array.from({ length: 9 }, () => job(0))), ...steps]) runner.run(step);
+    return [...runner.model.queues.values()][0]!.consumers[0]!.held.size;
+  };
+
+  it('an urgent message with a TTL of 0 passes an expired one only since 1.1.0', () => {
+    expect(deliveredAfter(entry(job(0)), entry(consumer, job(1)))).toBe(isCorrected ? 1 : 0);
+  });
+
+  it('an urgent message that has just expired is delivered beside a new one only before 1.1.0', () => {
+    expect(deliveredAfter(entry(job(1, 1)), entry(consumer, job(0)))).toBe(isCorrected ? 0 : 2);
+  });
+});

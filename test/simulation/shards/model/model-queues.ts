@@ -98,9 +98,13 @@ export class ModelQueues {
   /** Returns the first message that may be handed out: it has not expired, or its expiry waits for room. */
   front(queue: ModelQueue): ModelMessage | undefined {
     const [first] = available(queue, this.timeMs);
-    return first !== undefined && this.endings.isUndeliverable(first) && !this.deadLetters.mayExpire(queue)
-      ? undefined
-      : first;
+    if (first === undefined || this.deadLetters.mayExpire(queue)) return first;
+    // Before 1.1.0, the first message to expire decided for a front that expires now.
+    const [deciding] =
+      this.version < VERSIONS.v1_1_0 && first.expiryMs === this.timeMs
+        ? queue.ready.toSorted((a, b) => a.expiryMs - b.expiryMs || a.place - b.place)
+        : [first];
+    return this.endings.isUndeliverable(deciding!) ? undefined : first;
   }
 
   /** A message that could be handed out and a consumer that could take it; undefined if there is no such pair. */
