@@ -6,9 +6,9 @@ import { collectGarbage, ProcessMemory, usableBytes } from '../../../../src/node
 const MIB = 1024 * 1024;
 
 it('compares what the process holds with what it may use', () => {
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  const bytes = heapUsed + arrayBuffers;
-  // V8 counts what lies outside of its heap in other ways, too, and the heap grows between two looks.
+  const { heapUsed, external } = process.memoryUsage();
+  const bytes = heapUsed + external;
+  // The heap grows between two looks.
   expect(new ProcessMemory(bytes * 4).shareInUse()).toBeGreaterThan(0.2);
   expect(new ProcessMemory(bytes * 4).shareInUse()).toBeLessThan(0.5);
   expect(new ProcessMemory(bytes / 2).shareInUse()).toBeGreaterThan(1);
