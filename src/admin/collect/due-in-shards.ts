@@ -101,7 +101,8 @@ async function* duePartitions(node: ClusterNode): AsyncGenerator<DueWork> {
     const refusal = await node.members.partitionChanges.refusalOf(id);
     if (AWAITED.has(refusal)) continue;
     const reason = refusal && MOVE_REFUSALS[refusal];
-    yield { kind: 'partitions', vhost, name, done: partCount + siblings.length, reason };
+    // Several changes can end between two rounds. Each added partition has a new id, so the last one tells them apart.
+    yield { kind: 'partitions', vhost, name, id: siblings.at(-1)?.id ?? id, done: partCount, reason };
   }
 }
 

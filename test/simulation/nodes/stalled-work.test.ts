@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest';
+import { ROUND_MS } from '../../../src/admin/collect/due-work.ts';
+import { arePartitionsChanging } from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { NEVER } from '../../../src/queue/commands/shard-time.ts';
@@ -220,6 +222,36 @@ it('reports no moved queue and no change of partitions that waits for its consum
   for (const name of ['breaker', 'shovelled']) expect(await scene.client.count(name)).toBe(3);
   expect(await scene.client.count('groupRate')).toBe(4);
   expect(await scene.client.answer('the obstacle', partitionChanges.refusalOf(scene.recordOf('ids').id))).toBe('ids');
+});
+
+it.each([
+  { stuck: 3, finished: [2], next: 1 },
+  { stuck: 2, finished: [2, 1], next: 2 },
+])('counts finished changes of partitions between two rounds as progress: %j', async ({ stuck, finished, next }) => {
+  const scene = await Scene.begin();
+  const { shell, watched } = scene;
+  const all = watched.nodes.map(({ cluster }) => cluster.members.partitionChanges);
+  const ticks = all.map(({ tick }) => tick);
+  const freeze = (isFrozen: boolean) => {
+    for (const [i, changes] of all.entries()) changes.tick = isFrozen ? () => {} : ticks[i]!;
+  };
+  const ask = (count: number) => scene.done(all[0]!.change(scene.recordOf('parted'), count));
+  await scene.queue('parted');
+  freeze(true);
+  await ask(stuck);
+  await shell.world.run(4 * ROUND_MS);
+
+  freeze(false);
+  for (const count of finished) {
+    await ask(count);
+    await shell.world.until('the change', () => !arePartitionsChanging(scene.recordOf('parted')));
+  }
+  freeze(true);
+  await ask(next);
+  await shell.world.run(MINUTE_MS - ROUND_MS);
+  expect(watched.logged).toEqual([]);
+  await shell.world.run(3 * ROUND_MS);
+  expect(await watched.stalled()).toEqual([`the change of the partitions of queue parted ${NO_PROGRESS}`]);
 });
 
 it('shows only the known problem that explains a standstill', async () => {
