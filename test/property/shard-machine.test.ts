@@ -337,17 +337,19 @@ const slotsOfQueue = new (class extends Slots {
 const purgeOf = () => writeOf({ do: 'purge', slot: 0 }, slotsOfQueue, 0);
 const deleteOf = () => writeOf({ do: 'delete', slot: 0, ifUnused: false, ifEmpty: false }, slotsOfQueue, 0);
 
+const job = (priority: number, ttlMs = 0) => ({ do: 'enqueue', slots: [0], bytes: 0, group: 0, priority, ttlMs });
+const consumer = {
+  do: 'consume',
+  slot: 0,
+  consumer: 0,
+  priority: 0,
+  prefetch: 0,
+  through: 10,
+  bytesThrough: 100_000,
+};
+const heldIn = ({ model }: ShardRunner): number => [...model.queues.values()][0]!.consumers[0]!.held.size;
+
 describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead letters have no room', version => {
-  const job = (priority: number, ttlMs = 0) => ({ do: 'enqueue', slots: [0], bytes: 0, group: 0, priority, ttlMs });
-  const consumer = {
-    do: 'consume',
-    slot: 0,
-    consumer: 0,
-    priority: 0,
-    prefetch: 0,
-    through: 10,
-    bytesThrough: 100_000,
-  };
   const isCorrected = version >= VERSIONS.v1_1_0;
   /** Each entry takes a millisecond. */
   const deliveredAfter = (...steps: Step[]): number => {
@@ -356,7 +358,7 @@ describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead let
       entry({ do: 'declare', slot: 0, maxPriority: 1, deadLetter: { exchange: 'failed', atMostOnce: false } }),
     );
     for (const step of [entry(...Array.from({ length: 9 }, () => job(0))), ...steps]) runner.run(step);
-    return [...runner.model.queues.values()][0]!.consumers[0]!.held.size;
+    return heldIn(runner);
   };
 
   it('an urgent message with a TTL of 0 passes an expired one only since 1.1.0', () => {
@@ -367,3 +369,16 @@ describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead let
     expect(deliveredAfter(entry(job(1, 1)), entry(consumer, job(0)))).toBe(isCorrected ? 0 : 2);
   });
 });
+
+it.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])(
+  'at version %i, a message with a TTL of 0 is delivered beside an urgent one that returns just as it expires',
+  version => {
+    const runner = new ShardRunner(STEP_SHARES, version);
+    runner.run(entry({ do: 'declare', slot: 0, maxPriority: 1 }));
+    runner.run(entry(consumer, job(0, 60_000)));
+    runner.run(entry(job(1, 1)));
+    const ranges = [{ first: 2, count: 1 }];
+    runner.run(entry({ do: 'settle', how: Settlement.return, consumer: 0, ranges, pauseMs: 0 }, job(0)));
+    expect(heldIn(runner)).toBe(3);
+  },
+);
