@@ -347,7 +347,7 @@ const consumer = {
   through: 10,
   bytesThrough: 100_000,
 };
-const heldIn = ({ model }: ShardRunner): number => [...model.queues.values()][0]!.consumers[0]!.held.size;
+const heldIn = ({ model }: ShardRunner): number[] => [...[...model.queues.values()][0]!.consumers[0]!.held.keys()];
 
 describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead letters have no room', version => {
   const isCorrected = version >= VERSIONS.v1_1_0;
@@ -358,7 +358,7 @@ describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead let
       entry({ do: 'declare', slot: 0, maxPriority: 1, deadLetter: { exchange: 'failed', atMostOnce: false } }),
     );
     for (const step of [entry(...Array.from({ length: 9 }, () => job(0))), ...steps]) runner.run(step);
-    return heldIn(runner);
+    return heldIn(runner).length;
   };
 
   it('an urgent message with a TTL of 0 passes an expired one only since 1.1.0', () => {
@@ -379,6 +379,6 @@ it.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])(
     runner.run(entry(job(1, 1)));
     const ranges = [{ first: 2, count: 1 }];
     runner.run(entry({ do: 'settle', how: Settlement.return, consumer: 0, ranges, pauseMs: 0 }, job(0)));
-    expect(heldIn(runner)).toBe(3);
+    expect(heldIn(runner)).toEqual([1, 3, 4]);
   },
 );
