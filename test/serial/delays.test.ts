@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { type ChannelModel, type ConfirmChannel, connect } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { LAG_MAX_MS } from '../../src/queue/commands/shard-time.ts';
 import { DevCluster, PROGRAM } from '../harness/nodes/warren-cluster.ts';
 import { eventually, nowMs } from '../harness/waiting.ts';
 
@@ -80,6 +81,12 @@ it('delayed messages arrive once, and none too early, while the leaders of their
   expect(early).toEqual([]);
 });
 
+/** The time of a busy shard can lag, so a message can become due later, but never earlier (R28). */
+const withLaterDue = (row: { readonly due: string }): object => ({
+  ...row,
+  due: expect.toSatisfy((due: string) => due >= row.due && Date.parse(due) <= Date.parse(row.due) + LAG_MAX_MS),
+});
+
 it('operators list and cancel what an exchange holds back, wherever it waits', async () => {
   const nodes = cluster.nodes.map(({ name }) => name);
   const routingKeys = nodes.map(name => `of ${name}`);
@@ -100,6 +107,8 @@ it('operators list and cancel what an exchange holds back, wherever it waits', a
   expect(Date.parse(listed[0].due) - Date.now()).toBeGreaterThan(3_500_000);
   expect(await warren('delays', 'cancel', 'calendar', listed[1].id)).toBe('cancelled 1 message\n');
   expect(await warren('delays', 'cancel', 'calendar', listed[1].id)).toContain('1 no longer delayed');
-  expect(JSON.parse(await warren('delays', 'list', 'calendar', '--json'))).toEqual([listed[0], listed[2]]);
+  expect(JSON.parse(await warren('delays', 'list', 'calendar', '--json'))).toEqual(
+    [listed[0], listed[2]].map(withLaterDue),
+  );
   expect(await warren('delays', 'cancel', 'calendar', '--all')).toBe('cancelled 2 messages\n');
 });
