@@ -46,10 +46,18 @@ function targetOf(scene: Scene, target: keyof typeof CALLS): object {
   return target === 'worker' ? scene.jobs!.work(() => {}) : scene[target]!;
 }
 
+/** A publish reaches a queue that expires this soon only by chance. */
+function expiresAtOnce(options: unknown): boolean {
+  const { expiresMs } = Object(options);
+  return (
+    ['number', 'string', 'bigint'].includes(typeof expiresMs) && Number(expiresMs) > 0 && Number(expiresMs) < 1_000
+  );
+}
+
 /** Uses what a call has returned, because an option can fail only then. */
-async function use(name: string, result: Record<string, unknown>): Promise<void> {
+async function use(name: string, args: readonly unknown[], result: Record<string, unknown>): Promise<void> {
   const { publish, next, ended } = Object(result);
-  if (name === 'queue' || name === 'jobs') await publish.call(result, 'first');
+  if ((name === 'queue' || name === 'jobs') && !expiresAtOnce(args[1])) await publish.call(result, 'first');
   await (next?.call(result) ?? ended);
 }
 
@@ -98,7 +106,7 @@ export async function* clientCalls(seed: number): AsyncGenerator<Call> {
           waits: WAITING.includes(name),
           async run(scene) {
             const object = targetOf(scene, target as keyof typeof CALLS);
-            await use(name, await Reflect.apply(Reflect.get(object, name), object, args));
+            await use(name, args, await Reflect.apply(Reflect.get(object, name), object, args));
           },
         };
 }
