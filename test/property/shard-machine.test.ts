@@ -382,3 +382,15 @@ it.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])(
     expect(heldIn(runner)).toEqual([1, 3, 4]);
   },
 );
+
+it('delivers a job in the entry that ends its retry delay', () => {
+  const runner = new ShardRunner();
+  runner.run(entry({ do: 'declare', slot: 0, retries: { type: 'all', minMs: 60_000, multiplier: 1 } }));
+  runner.run(entry(consumer, job(0, 120_000)));
+  runner.run(
+    entry({ do: 'settle', how: Settlement.failed, consumer: 0, ranges: [{ first: 1, count: 1 }], pauseMs: 0 }),
+  );
+  expect(heldIn(runner)).toEqual([]);
+  runner.run(entry({ do: 'retry', slot: 0, positions: [0], failures: 1 }));
+  expect(heldIn(runner)).toEqual([2]);
+});

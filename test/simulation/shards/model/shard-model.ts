@@ -260,6 +260,8 @@ export class ShardModel {
     // Who is still to be served comes first.
     this.isLeftOver = isLeftOver;
     if (!isLeftOver) this.#all.endings.dropSurplus();
+    // A command can end a delay.
+    for (const queue of this.queues.values()) wakeDue(queue, this.timeMs, this.#all.counters);
     this.#all.endings.expire();
   }
 
