@@ -25,7 +25,7 @@ export class Permits {
   since = 0;
   given = 0;
   used = 0;
-  /** Used permits whose messages a webhook has put back without a call. */
+  /** Used permits whose messages came back without a call of their webhook, or as suspects that no worker has seen. */
   returned = 0;
   /** Permits that can still be used. The others were dropped. */
   left = 0;

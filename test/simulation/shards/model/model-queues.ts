@@ -222,8 +222,12 @@ export class ModelQueues {
     const message = consumer.held.get(number)!;
     const told = asked === Settlement.ended ? endOf(consumer, message) : asked;
     consumer.held.delete(number);
-    if (consumer.suspect === message) Object.assign(consumer, { suspect: undefined, isAlone: false });
     const { totals, config } = consumer.queue!;
+    if (consumer.suspect === message) {
+      Object.assign(consumer, { suspect: undefined, isAlone: false });
+      if (told === Settlement.unseen && config.rate !== undefined && this.version >= VERSIONS.v1_1_0)
+        consumer.queue!.nextMs = Math.max(0, consumer.queue!.nextMs - 1_000 / config.rate.perSecond);
+    }
     const { deliveryLimit = Number.POSITIVE_INFINITY } = config;
     const isLast = countsAsAttempt(config, told) && message.attempts - message.pardons >= deliveryLimit;
     const isGone = [Settlement.settle, Settlement.taken, Settlement.moved, Settlement.neutral].some(

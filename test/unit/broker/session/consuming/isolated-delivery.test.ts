@@ -70,33 +70,36 @@ it('counts no failure of the waiting job if the process crashes', async () => {
   expect(await client.get('a', 2)).toMatchObject({ deliveryCount: 3 });
 });
 
-it.each(['consumes', 'gets'])('leaves the rate to other jobs while a suspect waits for a worker that %s', async how => {
-  const client = await Client.connect();
-  const settings = table({ 'x-delivery-limit': int(4), 'x-rate-limit': int(1) });
-  await client.declare('slow', { arguments: settings });
-  client.publish('slow', 'suspect');
-  for (let crash = 0; crash < 2; crash++) {
-    const crashing = await Client.connect();
-    await wait(2);
-    expect(await crashing.get('slow', 1)).toBeDefined();
-    await gateway.answer(crashing.connection.close('failed'));
-  }
-  await client.consume('a', 1);
-  for (let i = 0; i < 20; i++) client.publish('slow', 'other');
-  if (how === 'consumes') await client.consume('slow', 2);
-  const work = async (seconds: number): Promise<string[]> => {
-    const bodies: string[] = [];
-    for (let second = 0; second < seconds; second++) {
-      await wait(1);
-      const taken = how === 'gets' ? [await client.get('slow', 2)] : client.taken.splice(0);
-      for (const one of taken) if (one?.handle === 2) bodies.push(one.body);
-      await client.flush();
+it.each([0, 1, 10])(
+  'leaves the rate to other jobs while a suspect waits for a worker with %i consumers',
+  async consumers => {
+    const client = await Client.connect();
+    const settings = table({ 'x-delivery-limit': int(4), 'x-rate-limit': int(1) });
+    await client.declare('slow', { arguments: settings });
+    client.publish('slow', 'suspect');
+    for (let crash = 0; crash < 2; crash++) {
+      const crashing = await Client.connect();
+      await wait(2);
+      expect(await crashing.get('slow', 1)).toBeDefined();
+      await gateway.answer(crashing.connection.close('failed'));
     }
-    return bodies;
-  };
-  const bodies = await work(12);
-  expect(bodies.length).toBeGreaterThanOrEqual(10);
-  expect(bodies).not.toContain('suspect');
-  client.session.settle(1, 1, 1, 'settle');
-  expect(await work(3)).toContain('suspect');
-});
+    await client.consume('a', 1);
+    for (let i = 0; i < 20; i++) client.publish('slow', 'other');
+    for (let i = 0; i < consumers; i++) await client.consume('slow', 2 + i);
+    const work = async (seconds: number): Promise<string[]> => {
+      const bodies: string[] = [];
+      for (let second = 0; second < seconds; second++) {
+        await wait(1);
+        const taken = consumers === 0 ? [await client.get('slow', 2)] : client.taken.splice(0);
+        for (const one of taken) if (one !== undefined && one.handle >= 2) bodies.push(one.body);
+        await client.flush();
+      }
+      return bodies;
+    };
+    const bodies = await work(12);
+    expect(bodies.length).toBeGreaterThanOrEqual(10);
+    expect(bodies).not.toContain('suspect');
+    client.session.settle(1, 1, 1, 'settle');
+    expect(await work(3)).toContain('suspect');
+  },
+);
