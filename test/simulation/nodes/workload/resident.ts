@@ -113,9 +113,10 @@ export class Visitor extends Worker {
   }
 
   protected work(client: ShellClient): void {
+    // Messages that wait through an outage arrive together, and can exceed the consumer's credit. They expire, as the queue demands.
+    if (!this.slots.areCalm) this.#pending.clear();
     for (const [number, message] of this.#pending) {
-      // In and after an outage, messages can exceed the credit that the consumer's node has granted. They expire, as the queue demands.
-      if (client.confirmedNumbers.has(number) && this.slots.areCalm) this.#confirmed.push(message);
+      if (client.confirmedNumbers.has(number)) this.#confirmed.push(message);
       if (client.confirmedNumbers.has(number) || client.rejectedNumbers.has(number)) this.#pending.delete(number);
     }
     if (!this.isActive) return;
