@@ -8,7 +8,8 @@ import { eventually } from '../waiting.ts';
 const QUEUE = 'payments';
 const CLIENTS = join(import.meta.dirname, '../../clients');
 const JAVA_PATH = ['amqp-client', 'slf4j-api', 'slf4j-nop'].map(jar => `/usr/share/java/${jar}.jar`).join(':');
-const HOUR_MS = 3_600_000;
+/** The deduplication window outlasts the run: on a busy machine, a publisher needs over an hour to come to an id again. */
+const WINDOW_MS = 24 * 3_600_000;
 const TIMEOUT_MS = 60_000;
 
 /** By the library that they publish with. */
@@ -50,7 +51,7 @@ export async function runDoubledPublishes(
   const queue = await warren.queue(QUEUE, {
     messageDeduplication: true,
     deduplicationHeader: 'message-id',
-    cacheTtlMs: HOUR_MS,
+    cacheTtlMs: WINDOW_MS,
     cacheSize: ids,
   });
   const urls = cluster.nodes.map(({ name }) => cluster.url(name)).join(',');
