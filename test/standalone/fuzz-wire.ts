@@ -44,8 +44,11 @@ const MIB = 1024 * 1024;
  * checkpoint, whose number is bounded (`trailingEntries`). A leaked connection or channel is larger than this.
  */
 const LEAK_MAX_BYTES = 250;
-/** Those entries take their memory in slabs of 1 MiB, so the limit of a short run must leave room for one. */
-const GROWTH_LEAST_MIB = 2;
+/**
+ * The limit of a short run must leave room for growth that is no leak: a slab of 1 MiB for those entries, about 2 MiB in the `OutputPool` (64 KiB
+ * for each connection that is open at once), and up to 2 MiB of compiled code.
+ */
+const GROWTH_LEAST_MIB = 6;
 /** Between the seeds of the two halves: workers have seeds of their own. */
 const SEEDS_APART = 500_000_000;
 
