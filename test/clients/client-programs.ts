@@ -46,8 +46,8 @@ const framework = (name: string, page: string, npmPackages: readonly string[], n
     ...['sh', 'js', 'ts', 'python'],
   ),
 });
-const MANAGER = ['amqplib@2.4.4', 'amqp-connection-manager@5.0.0'];
-const NEST = ['common@12.7.2', 'core@12.7.0', 'microservices@12.6.3', 'testing@12.6.3'].map(name => `@nestjs/${name}`);
+const MANAGER = ['amqplib@2.4.6', 'amqp-connection-manager@5.0.1'];
+const NEST = ['common@12.9.0', 'core@12.9.0', 'microservices@12.9.0', 'testing@12.9.0'].map(name => `@nestjs/${name}`);
 const FRAMEWORKS = [
   framework('NestJS', 'nestjs', [...MANAGER, ...NEST, 'reflect-metadata@0.2.2', 'rxjs@7.8.2']),
   framework('amqp-connection-manager', 'amqplib', MANAGER),
@@ -156,7 +156,7 @@ export const CLIENT_PROGRAMS: readonly ClientProgram[] = [
     packages: [],
     needs: [],
     behaviours: behavioursWithout(HISTORY),
-    command: npm('rabbitmq-client.mjs', 'rabbitmq-client@5.0.8'),
+    command: npm('rabbitmq-client.mjs', 'rabbitmq-client@5.2.0'),
   },
   {
     name: 'amqp-connection-manager',
@@ -164,7 +164,7 @@ export const CLIENT_PROGRAMS: readonly ClientProgram[] = [
     needs: [],
     behaviours: ['a-channel-goes-on-after-its-node-was-killed', 'exclusive-queues-and-bindings-are-set-up-again'],
     kills: true,
-    command: npm('amqp-connection-manager-client.mjs', 'amqp-connection-manager@5.0.0', 'amqplib@2.3.1'),
+    command: npm('amqp-connection-manager-client.mjs', 'amqp-connection-manager@5.0.1', 'amqplib@2.4.6'),
   },
   {
     name: 'rabbitmq-c',

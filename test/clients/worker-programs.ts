@@ -27,7 +27,7 @@ export const WORKER_PROGRAMS: readonly WorkerProgram[] = [
     speaks: 'amqp',
     packages: [],
     needs: [],
-    command: npm('workers/rabbitmq-client-worker.mjs', 'rabbitmq-client@5.0.8'),
+    command: npm('workers/rabbitmq-client-worker.mjs', 'rabbitmq-client@5.2.0'),
   },
   {
     name: 'pika',
@@ -56,7 +56,7 @@ export const WORKER_PROGRAMS: readonly WorkerProgram[] = [
     speaks: 'redis',
     packages: ['redis-server'],
     needs: ['/usr/bin/redis-server'],
-    command: npm('workers/bullmq-worker.mjs', 'bullmq@6.7.6', 'ioredis@6.1.0'),
+    command: npm('workers/bullmq-worker.mjs', 'bullmq@6.9.14', 'ioredis@6.2.0'),
   },
 ];
 
