@@ -724,15 +724,22 @@ await runAcceptance(`${MANUAL} on a real Kubernetes`, async () => {
   if (values.install) cluster.installTools();
   const obstacle = cluster.obstacle();
   if (obstacle !== undefined) throw new Error(`this host cannot run Kubernetes: ${obstacle}`);
-  if (!values.running) {
-    cluster.buildImages(REPOSITORY, VERSION, RELEASE);
-    buildWorkersImage();
-    // The cluster has its own process groups and environment, so the soak does not find its processes.
-    for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(name, () => process.exit(130));
-    process.once('exit', () => kube('down'));
-    kube('up');
+  try {
+    if (!values.running) {
+      cluster.buildImages(REPOSITORY, VERSION, RELEASE);
+      buildWorkersImage();
+      // The cluster has its own process groups and environment, so the soak does not find its processes.
+      for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+        process.once(name, () => {
+          kube('down');
+          process.exit(130);
+        });
+      kube('up');
+    }
+    cluster.copyManifests();
+    for (const part of positionals.length === 0 ? Object.keys(PARTS) : positionals) await PARTS[part]!();
+    return criteria;
+  } finally {
+    if (!values.running) kube('down');
   }
-  cluster.copyManifests();
-  for (const part of positionals.length === 0 ? Object.keys(PARTS) : positionals) await PARTS[part]!();
-  return criteria;
 });
