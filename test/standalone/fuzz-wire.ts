@@ -46,7 +46,7 @@ const MIB = 1024 * 1024;
 const LEAK_MAX_BYTES = 250;
 /**
  * The limit of a short run must leave room for growth that is no leak: a slab of 1 MiB for those entries, about 2 MiB in the `OutputPool` (64 KiB
- * for each connection that is open at once), and up to 2 MiB of compiled code.
+ * for each connection that is open at once), and about 1 MiB of compiled code. The rest is a margin.
  */
 const GROWTH_LEAST_MIB = 6;
 /** Between the seeds of the two halves: workers have seeds of their own. */
