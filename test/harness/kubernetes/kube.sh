@@ -25,6 +25,7 @@ patiently() { # SECONDS COMMAND...
   local end=$((SECONDS + $1)); shift
   until "$@" >/dev/null 2>&1; do ((SECONDS < end)) || { echo "time is up: $*" >&2; return 1; }; sleep 0.5; done
 }
+is_running() { [ -s "$S/pid" ] && grep -qsa "$S/kube.sh" "/proc/$(cat "$S/pid")/cmdline"; }
 first_child() { local pid _; read -r pid _ <"/proc/$1/task/$1/children" || true; [ -n "$pid" ] && echo "$pid"; }
 enter() (
   while read -r group; do echo $BASHPID >"$group/cgroup.procs"; done <"$S/cgroups"
@@ -220,7 +221,8 @@ command=${1:-}
 shift || true
 case $command in
 up)
-  [ ! -e "$S" ] || { echo "$S exists: run kube.sh down first" >&2; exit 1; }
+  if is_running; then echo "a cluster runs in $S: run kube.sh down first" >&2; exit 1; fi
+  "$0" down # An interrupted "down" leaves files.
   [ -d /sys/fs/cgroup/memory ] || { echo "this script knows cgroup v1 only" >&2; exit 1; }
   mkdir -p "$S"/{pki,log,home}
   install -m 755 "$0" "$S/kube.sh"
@@ -260,10 +262,8 @@ run) enter "$@" ;;
 on | off) enter "$S/kube.sh" "_$command" "$@" ;;
 boot) enter "$S/kube.sh" _boot "$1" ;;
 down)
-  [ -e "$S" ] || exit 0
-  pid=$(cat "$S/pid")
-  if grep -qsa "$S/kube.sh" "/proc/$pid/cmdline"; then kill -KILL "$(first_child "$pid" || echo "$pid")"; patiently 60 test ! -e "/proc/$pid/task/$pid/ns/mnt"; fi
-  while read -r group; do [ ! -d "$group" ] || patiently 30 find "$group" -depth -type d -exec rmdir {} +; done <"$S/cgroups"
+  if is_running; then pid=$(cat "$S/pid"); kill -KILL "$(first_child "$pid" || echo "$pid")"; patiently 60 test ! -e "/proc/$pid/task/$pid/ns/mnt"; fi
+  [ ! -e "$S/cgroups" ] || while read -r group; do [ ! -d "$group" ] || patiently 30 find "$group" -depth -type d -exec rmdir {} +; done <"$S/cgroups"
   rm -rf "$S"
   ;;
 *) sed -n '2,10s/^# \?//p' "$0"; exit 2 ;;
