@@ -12,7 +12,7 @@ import { CASES, type Case } from './peers/workloads.ts';
 
 /**
  * Compares Warren, RabbitMQ and NATS, with three nodes each. RabbitMQ comes from Debian, unless `RABBITMQ_SERVER` names a newer one. NATS 2.15
- * comes from `go install github.com/nats-io/nats-server/v2@v2.15.3`, and is on the path or named by `NATS_SERVER`.
+ * comes from `go install github.com/nats-io/nats-server/v2@v2.15.4`, and is on the path or named by `NATS_SERVER`.
  * One broker runs at a time, once in every round. Prints a table of medians.
  *
  *   npm run bench -- peers [--rounds 3 --seconds 10 --peers warren,rabbitmq,nats --only "16 KiB|1,000/s"]
