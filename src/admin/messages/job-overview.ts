@@ -4,11 +4,10 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
 import { type QueuedMessageRow, type QueuedState, queuedStateOf } from '../../broker/operators/queued-message.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { type BrokerError, invalid, notBeforeUpgrade } from '../../broker/port/broker-error.ts';
+import { type BrokerError, invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { JobCounts, ListedState } from '../../http-api/job-queues.ts';
 import { failed, succeeded } from '../../lib/result.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import { failureReasonIn, lastDeathReason } from '../../message/first-life.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
@@ -56,7 +55,7 @@ interface Found {
 const NONE: Result<Found> = succeeded({ rows: [], next: undefined });
 
 export interface JobOverviewDependencies extends AskingDependencies {
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'version'>;
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
   readonly messages: Pick<Messages, 'findIn' | 'one'>;
   readonly kept: Pick<KeptMessages, 'find'>;
   readonly states: Pick<StateReads, 'read'>;
@@ -71,7 +70,6 @@ export class JobOverview {
 
   /** Returns the number of jobs in each state, without reading messages. A job on its way to the dead-letter queue is not counted. */
   async counts(queue: QueueRecord): Promise<Result<JobCounts>> {
-    if (this.#deps.gateway.version < VERSIONS.v1_1_0) return failed(notBeforeUpgrade('counting jobs is'));
     const markOf = (one: QueueRecord) => leaderAnswer(this.#deps, 'queue-mark', one, {});
     const letters = this.#queueOf('failed', queue);
     const [own, dead] = await Promise.all([markOf(queue), letters && markOf(letters)]);

@@ -6,11 +6,10 @@ import type { SessionAccess } from '../../broker/access/session-access.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { invalid, notBeforeUpgrade } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { failed, succeeded } from '../../lib/result.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import type { Redrives } from './redrives.ts';
 import type { TaskAdministration } from './task-administration.ts';
@@ -26,7 +25,7 @@ export interface JobRetryRequest {
 }
 
 export interface JobRetryDependencies {
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'version'>;
+  readonly gateway: Pick<ClusterGateway, 'topology'>;
   readonly tasks: Pick<TaskAdministration, 'ended' | 'unfinished'>;
   readonly redrives: Pick<Redrives, 'redrive' | 'retry'>;
 }
@@ -51,7 +50,6 @@ export class JobRetries {
     const queue = state === 'failed' ? failedQueueOf(name) : name;
     const refused = access.queue('read', queue) ?? access.publish(DEFAULT_EXCHANGE, name);
     if (refused !== undefined) return failed(refused);
-    if (gateway.version < VERSIONS.v1_1_0) return failed(notBeforeUpgrade('retrying jobs is'));
     if (gateway.topology.queue(vhost, queue) === undefined) return succeeded(0);
     const order = { vhost, queue, user, requestId, search: { where: id === undefined ? {} : { [JOB_ID]: id } } };
     const started = await (state === 'failed' ? redrives.redrive({ ...order, to: name }) : redrives.retry(order));

@@ -160,10 +160,6 @@ export const isSearch = ({ where = {}, match: _, isCertain: __, statesAtMs: ___,
 export const searchIn = (search: MessageSearch): MessageSearch =>
   Object.fromEntries(CRITERIA.map(name => [name, search[name]]));
 
-/** Whether the search has a criterion that a shard leader older than release 1.1.0 would ignore. */
-export const needsNewLeader = ({ whereAny, also, name, jobState }: MessageSearch): boolean =>
-  (whereAny ?? also ?? name ?? jobState) !== undefined;
-
 /** Returns the search and the further searches in its `also`, as one list. A message must match all of them. */
 export const partsOf = (search: MessageSearch): readonly MessageSearch[] => [search, ...(search.also ?? [])];
 

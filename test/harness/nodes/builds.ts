@@ -24,6 +24,7 @@ export const RELEASES: readonly string[] = [
   '24e46e94',
   '3b74e6e0',
   '76a15320',
+  '8fb7baea',
 ];
 export const PREVIOUS_RELEASE = RELEASES.at(-1)!;
 

@@ -3,7 +3,6 @@ import { positionText } from '../../../src/admin/messages/queued-message.ts';
 import type { DryRunPage } from '../../../src/admin/tasks/dry-run.ts';
 import type { QueuePosition } from '../../../src/broker/operators/queued-message.ts';
 import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
-import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import { FAILURE_TRACE } from '../../../src/message/death-headers.ts';
 import { DEFERRED_TIME, QUEUE_DELAYS } from '../../../src/message/delivery-time.ts';
 import { retryIdOf } from '../../../src/message/job-id.ts';
@@ -130,15 +129,9 @@ class Run {
 }
 
 it.each(seeds(20))('retrying now loses, doubles and reorders no job, and skips one delay, with seed %i', async seed => {
-  const isUpgraded = seed % 2 === 1;
-  const cluster = await ShellCluster.formed({ seed, version: isUpgraded ? OLDEST_VERSION : undefined });
+  const cluster = await ShellCluster.formed({ seed });
   const run = new Run(cluster, await cluster.client('node-0'));
   await run.fill();
-  if (isUpgraded) {
-    const early = await cluster.world.answer('the refusal', run.ask('node-1', 'early'));
-    expect(early).toMatchObject({ error: { code: 'not-implemented' } });
-    await cluster.world.answer('the upgrade', cluster.leaderOf()!.cluster!.upgrade.finish());
-  }
   for (let round = 0; round < ROUNDS_MAX && !run.isOver; round++) await run.round(`request ${round}`);
   await run.checkEnd();
 });

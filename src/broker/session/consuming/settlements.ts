@@ -1,6 +1,4 @@
 import { utf8Encode } from '../../../lib/bytes.ts';
-import { VERSIONS } from '../../../lib/versions.ts';
-import { tellsOfIncompleteJob } from '../../../message/dropped-result.ts';
 import { Settlement } from '../../../queue/commands/commands.ts';
 import { NO_TERMS, type SettleTerms } from '../../../queue/commands/settle-terms.ts';
 import type { ClientEnd, Failure, LeasedSettle, SettleHow } from '../../port/broker.ts';
@@ -17,13 +15,6 @@ const SETTLEMENTS: Readonly<Record<SettleHow, Settlement>> = {
   discard: Settlement.discard,
   move: Settlement.moved,
 };
-
-/**
- * Returns the `failure` to send with a settlement. The remark "the job may be incomplete" on an acknowledgement is dropped until the
- * upgrade to 1.1.0 is finished, because older shards would count the job as failed.
- */
-export const failureFor = (version: number, how: SettleHow, failure: Failure | undefined): Failure | undefined =>
-  how === 'settle' && version < VERSIONS.v1_1_0 && tellsOfIncompleteJob(failure?.reason) ? undefined : failure;
 
 /** Returns the stack trace to send to the shard just before this settlement, if there is one. */
 export function stackTraceFor({

@@ -1,14 +1,8 @@
 import { expect, it } from 'vitest';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { begin, Client, gateway, service } from '../../../harness/broker/session-client.ts';
-
-const beforeUpgrade = (): void => {
-  gateway.version = VERSIONS.v1_0_0;
-};
 
 it.each([
   ['as a rule', () => {}, true],
-  ['before the upgrade is finished', beforeUpgrade, false],
   ['during an alarm', () => service.hold({ kind: 'alarm', text: 'low on disk' }), false],
 ])('a failure is stored, and its stack trace only if the shard can take it: %s', async (_, prepare, isStored) => {
   begin();

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { messageStatus } from '../../../../../src/broker/operators/message-status.ts';
-import { VERSIONS } from '../../../../../src/lib/versions.ts';
 import { incompleteJob } from '../../../../../src/message/dropped-result.ts';
 import { encodeProperties } from '../../../../../src/message/properties.ts';
 import { table, text } from '../../../../harness/broker/metadata.ts';
@@ -9,12 +8,8 @@ import { begin, Client, gateway, service } from '../../../../harness/broker/sess
 
 const reason = incompleteJob('it was late');
 
-it.each([
-  [VERSIONS.v1_1_0, reason],
-  [VERSIONS.v1_0_0, undefined],
-])('keeps a job done that may be incomplete, at version %i', async (version, stored) => {
+it('keeps a job done that may be incomplete', async () => {
   begin();
-  gateway.version = version;
   const client = await Client.connect({
     connect: (request, listener) => service.connect({ ...request, clientName: 'reporter' }, listener),
   });
@@ -24,5 +19,5 @@ it.each([
   await client.consume('jobs', 1);
   client.session.settle(1, 1, 1, 'settle', { reason });
   const status = await gateway.answer(messageStatus(gateway, gateway.topology.queue('/', 'jobs')!, 'job', false));
-  expect([status?.state, status?.reason]).toEqual(['done', stored]);
+  expect([status?.state, status?.reason]).toEqual(['done', reason]);
 });
