@@ -1,5 +1,5 @@
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../src/admin/rows/queue-numbers.ts';
-import { columnOf } from '../../src/protocols/grpc/released/rows.ts';
+import { columnOf } from '../../src/protocols/grpc/admin/rows.ts';
 import { replaceTable } from './argument-texts.ts';
 
 /** docs/reference/queue-metrics.md with its table as it has to be. */

@@ -178,7 +178,7 @@ export const FAULTS: readonly Row[] = [
     shows: 'disks are lost under load, one after the other or two at once',
     paths: `src/cluster/recovery/sole-survivor.ts src/cluster/recovery src/cluster/membership
       src/node/store/recover.ts src/cli/commands/cluster/recover.ts src/cli/commands/status.ts
-      src/protocols/grpc/released/status-call.ts src/admin/collect/cluster-status.ts`,
+      src/protocols/grpc/admin/status-call.ts src/admin/collect/cluster-status.ts`,
     short: [tests('serial', 'lost-disk')],
   },
   {

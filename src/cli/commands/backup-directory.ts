@@ -9,7 +9,7 @@ import { utf8Encode } from '../../lib/bytes.ts';
 import { printable } from '../../lib/printable.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
 import { readStoppedCluster, type StoppedCluster } from '../../node/store/stopped-cluster.ts';
-import { readDeadLetters, readMessages } from '../../protocols/grpc/released/backup-calls.ts';
+import { readDeadLetters, readMessages } from '../../protocols/grpc/admin/backup-calls.ts';
 import { writeBackup } from '../lib/backup-file.ts';
 import { type Place, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
 import { complain, EXIT_OK, EXIT_PARTLY } from '../lib/command.ts';

@@ -18,8 +18,8 @@ import { decodeProperties, encodeProperties } from '../../message/properties.ts'
 import { amqpServer } from '../../protocols/amqp/amqp-server.ts';
 import { checkPublished } from '../../protocols/amqp/published-properties.ts';
 import { amqp10Connections } from '../../protocols/amqp10/amqp10-server.ts';
+import type { StatusSource } from '../../protocols/grpc/admin/status-call.ts';
 import { GrpcServer } from '../../protocols/grpc/grpc-server.ts';
-import type { StatusSource } from '../../protocols/grpc/released/status-call.ts';
 import { HttpServer } from '../../protocols/http/http-server.ts';
 import { MonitorServer } from '../../protocols/monitor/monitor-server.ts';
 import type { MonitorSources } from '../../protocols/monitor/sources.ts';

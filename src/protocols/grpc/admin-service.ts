@@ -14,11 +14,11 @@ import { AdminService, type CallApiRequest } from '../../gen/warren/v1/admin_pb.
 import { grpcMethod } from '../../grpc-wire/service-methods.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
+import type { AdminCalls, Ended, Run, StreamRun } from './admin/call.ts';
+import { CALLS, CONVERSATIONS, STREAMS } from './admin/calls.ts';
+import { getStatus, type StatusSource } from './admin/status-call.ts';
 import { callApi, type OperatorApi } from './api-call.ts';
 import type { CallerLogin, IncomingCall } from './login.ts';
-import type { AdminCalls, Ended, Run, StreamRun } from './released/call.ts';
-import { CALLS, CONVERSATIONS, STREAMS } from './released/calls.ts';
-import { getStatus, type StatusSource } from './released/status-call.ts';
 import { type CallError, callError, RefusedCall, statusText, toServiceError } from './status.ts';
 
 export const adminServiceDefinition: ServiceDefinition = Object.fromEntries(
@@ -113,7 +113,7 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
 }
 
 /** The names of the methods that only read. */
-const READING = /^(browse|check|count|explain|find|get|list|trace)[A-Z]/;
+const READING = /^(check|list)[A-Z]/;
 
 function refusalOf(name: string, { refusal }: Management): Ended | undefined {
   if (refusal === undefined || READING.test(name)) return undefined;
