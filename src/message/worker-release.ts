@@ -27,7 +27,7 @@ const NUMBER = /^v?(\d{1,15}(?:\.\d{1,15})*)$/;
 const SUFFIXED = /^(?=v|\d+\.)v?(\d{1,15}(?:\.\d{1,15})*)[-+a-z][\w.+-]*$/i;
 /** The names of machines that look like releases: private addresses, and the ids of containers that happen to have no letter. */
 const HOST = /^((10|1\d\d|2[0-4]\d)(\.\d{1,3}){2}\.[1-9]\d{0,2}(?![\d.])|\d{12}$)/;
-/** Before `VERSIONS.v0_4_0`, single numbers and four parts needed a `v`. */
+/** Before version 71, single numbers and four parts needed a `v`. */
 const NAMED_BEFORE = /^(v|\d+\.)/;
 const ADDRESS_BEFORE = /^\d{1,3}(\.\d{1,3}){3}$/;
 
@@ -63,7 +63,7 @@ export function releaseIn(worker: string, version = NEWEST_VERSION): string {
   const release = at === -1 ? '' : worker.slice(at + 1);
   const isPlain = NUMBER.test(release) && NAMED_BEFORE.test(release) && !ADDRESS_BEFORE.test(release);
   if (isPlain || release === EVERY_RELEASE) return release;
-  return version >= VERSIONS.v0_4_0 && isRelease(release) && !HOST.test(release) ? release : '';
+  return version >= VERSIONS.v71 && isRelease(release) && !HOST.test(release) ? release : '';
 }
 
 /** The release of a consumer by the name of its worker. Consumers without a name, such as tasks of the cluster, get every job. */

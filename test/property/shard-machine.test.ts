@@ -349,7 +349,7 @@ const consumer = {
 };
 const heldIn = ({ model }: ShardRunner): number[] => [...[...model.queues.values()][0]!.consumers[0]!.held.keys()];
 
-describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead letters have no room', version => {
+describe.each([VERSIONS.v76, VERSIONS.v1_1_0])('at version %i, while dead letters have no room', version => {
   const isCorrected = version >= VERSIONS.v1_1_0;
   /** Each entry takes a millisecond. */
   const deliveredAfter = (...steps: Step[]): number => {
@@ -370,7 +370,7 @@ describe.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])('at version %i, while dead let
   });
 });
 
-it.each([VERSIONS.v1_0_0, VERSIONS.v1_1_0])(
+it.each([VERSIONS.v76, VERSIONS.v1_1_0])(
   'at version %i, a message with a TTL of 0 is delivered beside an urgent one that returns just as it expires',
   version => {
     const runner = new ShardRunner(STEP_SHARES, version);

@@ -20,7 +20,7 @@ export function checkQueueLimit(
   version: number,
 ): BrokerError | undefined {
   const queuesMax = access.vhost(vhost)?.limits.queuesMax;
-  const hasExemptions = version >= VERSIONS.v0_4_0;
+  const hasExemptions = version >= VERSIONS.v71;
   const isExempt = name.startsWith(REPLY_QUEUE_PREFIX) || (exclusive && isClaimName(name));
   if (queuesMax === undefined || (hasExemptions && isExempt)) return undefined;
   if (topology.queueCountIn(vhost) - (hasExemptions ? topology.exemptQueueCountIn(vhost) : 0) < queuesMax)

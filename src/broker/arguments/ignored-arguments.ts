@@ -15,7 +15,7 @@ const known = (name: string) => QUEUE_ARGUMENTS.find(argument => argument.name =
 
 /** Sets the `x-` arguments of a new queue aside that a cluster of this version does not know, or cannot use. */
 export function splitArguments(received: FieldTable, version: number): QueueArguments {
-  if (version < VERSIONS.v0_5_0) return { arguments: received };
+  if (version < VERSIONS.v72) return { arguments: received };
   const [used, ignored] = [new Map<string, FieldValue>(), new Map<string, FieldValue>()];
   for (const [name, field] of received) {
     const argument = known(name);

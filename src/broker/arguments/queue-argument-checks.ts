@@ -67,7 +67,7 @@ function checkNames(declared: Declared, received: FieldTable): BrokerError | und
   return tooLong === undefined ? undefined : invalidArgument(declared, tooLong, 'name_too_long');
 }
 
-/** Before version `v0_5_0`, a cluster refuses the `x-` arguments that it cannot use. */
+/** Before version 72, a cluster refuses the `x-` arguments that it cannot use. */
 function checkOutcomes(declared: Declared, received: FieldTable, version: number): BrokerError | undefined {
   const kind = kindOf(received);
   for (const name of [...received.keys()].filter(one => one.startsWith('x-')).sort()) {
@@ -131,7 +131,7 @@ const UNCOMPARED: Readonly<Record<QueueType, readonly string[]>> = {
 
 const isCompared = (argument: QueueArgument, current: FieldTable, version: number): boolean =>
   isKnownIn(version, argument) &&
-  (version < VERSIONS.v0_5_0 ||
+  (version < VERSIONS.v72 ||
     (argument.unchecked !== 'all' && !UNCOMPARED[queueType(current)].includes(argument.name))) &&
   (isComparedOnAll(version) || argument.comparedOn === undefined || argument.comparedOn.includes(queueType(current)));
 

@@ -153,11 +153,11 @@ export class Parameters {
 
   /** Called when the version of the cluster has risen from `before`. */
   versionRaised(before: number): void {
-    if (before < VERSIONS.v0_7_0) {
+    if (before < VERSIONS.v74) {
       const ofJobs = this.list().filter(one => one.component === JOB_SETTINGS && this.#isOfQueue(one));
       for (const { vhost } of ofJobs) this.settingsChanged(vhost!);
     }
-    if (before >= VERSIONS.v0_4_0) return;
+    if (before >= VERSIONS.v71) return;
     for (const vhost of [...this.#policies.keys()].sort()) {
       if (this.policiesOf(vhost).some(({ component }) => component === ADDITIVE_POLICY)) this.settingsChanged(vhost);
     }
@@ -189,12 +189,12 @@ export class Parameters {
 
   /** Earlier versions store parameters of the component of additive policies like those of any unknown component. */
   #isPolicy(key: ParameterKey): boolean {
-    return isPolicy(key) && (key.component !== ADDITIVE_POLICY || this.#clusterVersion() >= VERSIONS.v0_4_0);
+    return isPolicy(key) && (key.component !== ADDITIVE_POLICY || this.#clusterVersion() >= VERSIONS.v71);
   }
 
   /** Earlier versions store job settings like the parameters of any unknown component. */
   #isOfQueue({ vhost, component }: ParameterKey): boolean {
-    const isOfJobs = component === JOB_SETTINGS && this.#clusterVersion() >= VERSIONS.v0_7_0;
+    const isOfJobs = component === JOB_SETTINGS && this.#clusterVersion() >= VERSIONS.v74;
     return vhost !== undefined && (component === QUEUE_SETTINGS || isOfJobs);
   }
 

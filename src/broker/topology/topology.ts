@@ -121,7 +121,7 @@ export class Topology extends TopologyView {
     const type = exchangeType(request.type)!;
     // Nodes declare the exchange for events. Sessions refuse that of a client.
     const reserved =
-      name === EVENT_EXCHANGE && version >= VERSIONS.v0_6_0 ? undefined : checkNotReserved('exchange', name);
+      name === EVENT_EXCHANGE && version >= VERSIONS.v73 ? undefined : checkNotReserved('exchange', name);
     const error = reserved ?? checkNewExchange(declared, type, request.arguments, version);
     if (error) return failed(error);
     const { durable, autoDelete, internal } = request;
@@ -169,7 +169,7 @@ export class Topology extends TopologyView {
       ? chooseHome()
       : { ok: true, value: { kind: 'volatile', node, incarnation } };
     if (!home.ok) return home;
-    const isExempt = version >= VERSIONS.v0_4_0 && request.isUnprioritized === true;
+    const isExempt = version >= VERSIONS.v71 && request.isUnprioritized === true;
     const hasPriorities = version >= VERSIONS.quorumPriorities && hasQuorumPriorities(request.arguments) && !isExempt;
     const first: QueueRecord = {
       id: this.state.counters.nextQueue,
@@ -282,7 +282,7 @@ export class Topology extends TopologyView {
   // ---- Inside ----
 
   #provideLogExchange(vhost: string, name: string, version: number): void {
-    if (name !== LOG_EXCHANGE || version < VERSIONS.v0_5_0) return;
+    if (name !== LOG_EXCHANGE || version < VERSIONS.v72) return;
     if (this.hasVhost(vhost) && this.exchange(vhost, name) === undefined) this.#createExchange(logExchangeOf(vhost));
   }
 

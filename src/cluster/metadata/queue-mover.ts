@@ -72,7 +72,7 @@ export class QueueMover {
     const gateway = this.#gateway();
     const { machine, driver } = this.#deps.metadata();
     const { queue, state } = departure;
-    // Builds before 0.3.0 could send a queue to the shard that it left, which never took it. Each leader chooses the same other shard.
+    // Old data can have a queue that was sent to the shard that it left, which never took it. Each leader chooses the same other shard.
     const to = departure.to === from ? shardsAfter(from, machine.shards.groups)[0] : departure.to;
     assert(to !== undefined && to !== from, 'a queue moves to another shard');
     const number = moveNumberOf(state);

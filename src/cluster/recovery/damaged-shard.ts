@@ -61,7 +61,7 @@ export interface SalvagedShard {
 
 /**
  * Reads a damaged shard whose only copy is on this disk. `sessions`: the last incarnation of each node. Undefined: its checkpoint is lost, and the
- * shard with it. `version`: that with which the cluster continues. Below `v0_8_0`, only messages of queues and dead letters are removed.
+ * shard with it. `version`: that with which the cluster continues. Below version 75, only messages of queues and dead letters are removed.
  */
 export async function salvageShard(
   found: RecoveredGroup,
@@ -151,7 +151,7 @@ class ReplayedShard implements SalvagedShard {
     const losesTrace: typeof lacksNotes = one => one.notes?.stackTrace !== undefined && lacksNotes(one);
     const lacksBody = ({ body }: { readonly body: BodyReference }): boolean => isLost(body);
     // Messages return to their queues from consumers, which are gone. That must delete no auto-delete queue.
-    if (version >= VERSIONS.v0_7_0)
+    if (version >= VERSIONS.v74)
       this.#appendAsLeader(...sessions.map(([node]) => ({ kind: 'keep-queues-of', node }) as const));
     this.#appendAsLeader(...sessions.map(([node, last]) => ({ kind: 'fence', node, incarnation: last }) as const), {
       kind: 'set-version',
@@ -168,7 +168,7 @@ class ReplayedShard implements SalvagedShard {
       this.#append(out => writeBatch(out, { ...header, seenThrough: 0, topologyIndex: 0 }, commands.finish()));
     };
     const drop = (queue: QueueId, positions: readonly number[], letters: readonly number[] = []): void => {
-      if (version >= VERSIONS.v0_8_0) this.#appendAsLeader({ kind: 'drop-lost', queue, positions, letters });
+      if (version >= VERSIONS.v75) this.#appendAsLeader({ kind: 'drop-lost', queue, positions, letters });
     };
     for (const queue of [...machine.queueIds()]) {
       // Leased messages must return, too, before they can be removed.

@@ -147,7 +147,7 @@ export async function becomeSoleVoter(
   const named = [METADATA_GROUP, ...metadata.shards.groups];
   for (const group of [...store.recovered.keys()]) if (!named.includes(group)) await discard(group, store);
   // Except at a recovery point, a shard may have lost numbers that other shards know. So all begin a new epoch (R37).
-  const beginsEpoch = recovery.by === undefined && version >= VERSIONS.v0_5_0;
+  const beginsEpoch = recovery.by === undefined && version >= VERSIONS.v72;
   const epoch = metadata.shards.lastEpoch + 1;
   const firstTerm = (group: GroupId): Term => firstTermOf(beginsEpoch ? epoch : metadata.shards.epochOf(group));
   const running = metadata.members.list().map(({ id }) => id);
@@ -155,7 +155,7 @@ export async function becomeSoleVoter(
   for (const { group, timeMs = 0 } of await lastEntries({ recovered, findEntry: store.findEntry.bind(store) })) {
     if (!whole.includes(group)) continue;
     const beginning = { rest: rests.get(group), at: checkpoints.get(group), firstTerm: firstTerm(group) };
-    const payloads = version >= VERSIONS.v0_6_0 ? firstEntries(metadata, group, timeMs) : [];
+    const payloads = version >= VERSIONS.v73 ? firstEntries(metadata, group, timeMs) : [];
     await continueAlone(recovered.get(group)!, self, store, { ...beginning, payloads });
   }
   const map = [
@@ -210,7 +210,7 @@ function firstEntries({ members, topology, version }: MetadataMachine, group: Gr
   const all: Command[] = [
     ...members.all().map(({ id }): Command => ({ kind: 'keep-queues-of', node: id })),
     // Earlier versions have no leases, and count a fence as a failure.
-    ...(version >= VERSIONS.v0_8_0 ? [...fences, ...leaseEnds] : []),
+    ...(version >= VERSIONS.v75 ? [...fences, ...leaseEnds] : []),
     { kind: 'use-queues' },
   ];
   return Array.from({ length: Math.ceil(all.length / ENTRY_COMMANDS_MAX) }, (_, i) => {

@@ -97,7 +97,7 @@ export class Stamps {
     const found = deps.store.recovered.get(METADATA_GROUP);
     const { isStandby, version } = options.formation;
     this.membership = found && storedMembership(found);
-    if (found !== undefined && !isStandby && version >= VERSIONS.v0_5_0) this.#silence = new StartSilence();
+    if (found !== undefined && !isStandby && version >= VERSIONS.v72) this.#silence = new StartSilence();
   }
 
   async load(): Promise<void> {
@@ -180,7 +180,7 @@ export class Stamps {
   get #areUsed(): boolean {
     const { isStandby, version } = this.#options.formation;
     const known = Math.max(version, this.#deps.replicas.metadata.machine.version);
-    return !isStandby && (this.#wereUsed || known >= VERSIONS.v0_5_0);
+    return !isStandby && (this.#wereUsed || known >= VERSIONS.v72);
   }
 
   #sendToAll(): void {

@@ -11,6 +11,6 @@ const head = new ByteWriter(PAYLOAD_HEADER_BYTES_MAX);
  */
 export function payloadHead(version: number, timeMs: number, offset: DayOffset, isBehindLate = false): Uint8Array {
   head.reset();
-  writePayloadHeader(head, timeMs, isBehindLate ? BEHIND_LATE : 0, version >= VERSIONS.v0_8_0 ? offset : undefined);
+  writePayloadHeader(head, timeMs, isBehindLate ? BEHIND_LATE : 0, version >= VERSIONS.v75 ? offset : undefined);
   return head.view();
 }

@@ -90,7 +90,7 @@ export class ShardDepartures {
     if (end === undefined) return undefined;
     // A recovery can bring back messages that had left the partition. No consumer would take them, and the queue could never return here.
     const hasReturned = partition.left === 'messages' && this.#deps.isRecovered();
-    const isDropped = (end.isDeleted || hasReturned) && this.#deps.machine.version >= VERSIONS.v0_5_0;
+    const isDropped = (end.isDeleted || hasReturned) && this.#deps.machine.version >= VERSIONS.v72;
     return { kind: isDropped ? 'drop-part' : 'end-part', topologyIndex: end.topologyIndex };
   }
 

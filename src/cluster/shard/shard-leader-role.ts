@@ -184,7 +184,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.#fencing.clear();
     // The first commands of an epoch: all client sessions are then fenced or restarted.
     if (this.#deps.isJustRecovered?.()) this.#keepQueuesOf(this.#deps.machine.sessionNodes());
-    else if (restarted !== undefined && this.#deps.machine.version < VERSIONS.v1_0_0) this.#fenceWorkersOf(restarted);
+    else if (restarted !== undefined && this.#deps.machine.version < VERSIONS.v76) this.#fenceWorkersOf(restarted);
     this.#proposePendingChanges();
     for (const { request, link } of this.#early.values()) this.attach(request, link);
     this.#early.clear();
@@ -376,7 +376,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
       if (through === 0 || (this.#fencing.get(node) ?? 0) >= through) continue;
       if (this.#deps.machine.isFenced(node, incarnation(through))) continue;
       const fence = { kind: 'fence', node, incarnation: incarnation(through) } as const;
-      const keeps = isRemoved === true && version >= VERSIONS.v0_5_0;
+      const keeps = isRemoved === true && version >= VERSIONS.v72;
       const mayFence = !keeps || this.#keepQueuesOf([node]);
       if (mayFence && this.#propose(out => writeCommand(out, fence))) this.#fencing.set(node, through);
       this.#endAttachment(node, through);

@@ -65,7 +65,7 @@ export async function finishPromotion(store: NodeStore): Promise<Result<boolean,
 
 /** Returns the durable queues that a promotion deletes with their consumers, because the upgrade from 0.4.0 is unfinished. */
 export const queuesAtRisk = ({ version, topology }: MetadataMachine): string[] =>
-  (version < VERSIONS.v0_5_0 ? topology.queues() : [])
+  (version < VERSIONS.v72 ? topology.queues() : [])
     .filter(({ autoDelete, home }) => autoDelete && home.kind === 'shard')
     .map(({ vhost, name }) => `${name} in ${vhost}`);
 

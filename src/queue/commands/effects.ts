@@ -45,7 +45,7 @@ export class DeliveryList {
   readonly large = new Map<number, readonly BodyPiece[]>();
   /** The stream offsets of messages from streams, by index in the columns. */
   readonly offsets: number[] = [];
-  /** The shard times at which messages arrived in their streams, by index in the columns. Empty before version `v0_6_0`. */
+  /** The shard times at which messages arrived in their streams, by index in the columns. Empty before version 73. */
   readonly arrivals: number[] = [];
 
   get length(): number {

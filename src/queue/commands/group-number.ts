@@ -1,7 +1,7 @@
 import { layout } from '../../lib/layout.ts';
 
 /**
- * A message group is a hash of its name, and never 0. The number has 53 bits. Before `v0_5_0`, it had only the lower 32 of these, and such a
+ * A message group is a hash of its name, and never 0. The number has 53 bits. Before version 72, it had only the lower 32 of these, and such a
  * narrow number stands for all groups that have these bits.
  */
 
@@ -10,7 +10,7 @@ const NARROW = 2 ** 32;
 /** The number of a group from two words of a hash. */
 export const groupNumber = (low: number, high: number): number => (low || 1) + (high >>> 11 || 1) * NARROW;
 
-/** The number that the group had before `v0_5_0`. It also selects the partition. */
+/** The number that the group had before version 72. It also selects the partition. */
 export const narrowGroup = (messageGroup: number): number => messageGroup >>> 0;
 
 export const isGroupNumber = (number: number): boolean =>

@@ -46,7 +46,7 @@ type Numbers = Readonly<Record<(typeof NAMES)[number], number>>;
 export interface PartitionNumbers extends Numbers {
   /** The groups that have messages there, which hold back those in the new shard. Undefined: more than `HELD_GROUPS_MAX`. */
   readonly heldGroups: readonly number[] | undefined;
-  /** The leases there, which count as consumers. Missing if there are none, and before `VERSIONS.v1_0_0`. */
+  /** The leases there, which count as consumers. Missing if there are none, and before version 76. */
   readonly leases?: number;
   /** The number of delayed messages in the old shard that wait for a retry. Missing if it is 0, and before `VERSIONS.v1_1_0`. */
   readonly retrying?: number;

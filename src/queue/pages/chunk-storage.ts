@@ -53,8 +53,8 @@ export const CAPACITIES = [16, 64, 256, 1_024, CHUNK_REFERENCES] as const;
  * | 2 | a later message has the same tracked id | `earlierIdOf` |
  * | 3 | the message was in a queue before | `hasComeBack` |
  * | 4, 5 | both set: its present consumer has saved progress | `hasProgressed` |
- * | 4, 5 | otherwise, before `v0_6_0`: the graceful shutdowns that did not count | `freeEndsAt` |
- * | 6, 7 | only bit 6 set, before `v0_6_0`: it has helped to open a circuit; otherwise, both follow `hasProgressed` | `hasOpenedCircuit` |
+ * | 4, 5 | otherwise, before version 73: the graceful shutdowns that did not count | `freeEndsAt` |
+ * | 6, 7 | only bit 6 set, before version 73: it has helped to open a circuit; otherwise, both follow `hasProgressed` | `hasOpenedCircuit` |
  */
 const CRASHES = 0x03;
 const EARLIER = 0x04;

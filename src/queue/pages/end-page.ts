@@ -86,14 +86,14 @@ export class EndPage extends IdPage {
     };
   }
 
-  /** Describes the id that was appended last. Before `v0_7_0`, texts without room are lost. */
+  /** Describes the id that was appended last. Before version 74, texts without room are lost. */
   describe(ended: Ended, version: number): void {
     const slot = this.count - 1;
     if (slot === this.#ends.length) this.#widen();
     this.#ends[slot] = MESSAGE_STATES.indexOf(ended.how);
     this.#attempts[slot] = Math.min(ended.attempts, ATTEMPTS_MAX);
     if (ended.tookMs !== undefined) this.#runtimes[slot] = Math.min(ended.tookMs, RUNTIME_MS_MAX) + 1;
-    const keepsAll = version >= VERSIONS.v0_7_0;
+    const keepsAll = version >= VERSIONS.v74;
     let own: string[] | undefined;
     for (const [i, name] of DETAILS.entries()) {
       let text = ended[name];

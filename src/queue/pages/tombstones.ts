@@ -78,7 +78,7 @@ export class Tombstones extends StatePage {
     const earlier = this.#retired.get(queue) ?? 0;
     this.#retired.delete(queue);
     this.#retired.set(queue, Math.max(earlier, topologyIndex));
-    if (version >= VERSIONS.v0_5_0 && this.#retired.size <= RETIRED_QUEUES_MAX) return;
+    if (version >= VERSIONS.v72 && this.#retired.size <= RETIRED_QUEUES_MAX) return;
     const [oldest, goneAt] = this.#retired.entries().next().value!;
     this.#retired.delete(oldest);
     this.#forgottenThrough = Math.max(this.#forgottenThrough, goneAt);

@@ -10,7 +10,7 @@ export class Circuit {
   openSinceMs = 0;
   /**
    * The positions of the messages that have failed their first attempt since the last success, and of the probes of an open circuit. Some may
-   * have left the queue. In an open circuit, it is empty once a probe has shown an outage. The values are 0; before `v0_6_0`, narrow groups.
+   * have left the queue. In an open circuit, it is empty once a probe has shown an outage. The values are 0; before version 73, narrow groups.
    */
   readonly row = new Map<number, number>();
   /**
@@ -18,7 +18,7 @@ export class Circuit {
    * settings, the consumer is half-open. Above it, the consumer has also failed a probe.
    */
   readonly failures = new Map<number, number>();
-  /** Only before `v0_6_0`: the maximum number of unacknowledged messages after an outage, or 0; and until when it does not grow. */
+  /** Only before version 73: the maximum number of unacknowledged messages after an outage, or 0; and until when it does not grow. */
   window = 0;
   steadyUntilMs = 0;
 

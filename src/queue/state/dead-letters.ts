@@ -72,7 +72,7 @@ export class DeadLetterBox extends StatePage {
   /** Called with the number of dead letters that have left, and with 0 before one is added: the first one gets the same time to leave. */
   noteMovement({ timeMs, version }: ShardClock, count: number): void {
     const { size } = this.#deadLetters;
-    if (version < VERSIONS.v0_7_0 || (count === 0 && size > 0)) return;
+    if (version < VERSIONS.v74 || (count === 0 && size > 0)) return;
     const earnedMs = size < this.sizeMax ? NEVER : Math.max(this.movingUntilMs, timeMs) + count * DEAD_LETTER_MOVING_MS;
     this.movingUntilMs = Math.min(earnedMs, timeMs + DEAD_LETTERS_MOVING_MS);
   }
@@ -86,7 +86,7 @@ export class DeadLetterBox extends StatePage {
   isFull({ timeMs, version }: ShardClock): boolean {
     if (this.#deadLetters.size >= this.sizeMax) return true;
     // One dead letter on its way may be larger than this, so bytes now count only when dead letters are stuck.
-    if (version < VERSIONS.v0_5_0 && this.bytes >= DEAD_LETTER_BYTES_MAX) return true;
+    if (version < VERSIONS.v72 && this.bytes >= DEAD_LETTER_BYTES_MAX) return true;
     return (
       !this.hasRoomForExpired &&
       timeMs - this.#deadLetters.get(this.#deadLetters.firstNumber)!.timeMs >= DEAD_LETTER_STUCK_MS

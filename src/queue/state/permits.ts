@@ -31,7 +31,7 @@ export class Permits {
   left = 0;
   /** Shard time until which one unused permit is kept, because a client has asked for a message at once. Others are dropped. */
   keptUntilMs = 0;
-  /** Shard time until which all are kept, because several clients may have asked. 0: none has, since `VERSIONS.v0_4_0`. */
+  /** Shard time until which all are kept, because several clients may have asked. 0: none has, since version 71. */
   allKeptUntilMs = 0;
   wish: Wish = Wish.none;
 

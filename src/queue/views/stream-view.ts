@@ -62,7 +62,7 @@ export class StreamView {
 
 /** The streams and histories that have bundles, or more references than this. */
 export function* largeStreams(state: ShardState, references: number): Generator<QueueId> {
-  if (state.version < VERSIONS.v0_7_0) return;
+  if (state.version < VERSIONS.v74) return;
   for (const { id, isStream, messages } of state.allQueues())
     if (isStream && (messages.ready > references || messages.bundled > 0)) yield id;
 }

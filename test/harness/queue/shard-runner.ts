@@ -81,7 +81,7 @@ export class ShardRunner {
         const { version, timeMs } = driver.machine;
         const cut = { queue: this.#slots.id(step.slot), areResults: step.areResults, throughMs: timeMs - step.backMs };
         return driver.lead(
-          version < VERSIONS.v0_7_0 ? writeContinue : out => writeCommand(out, { kind: step.do, ...cut }),
+          version < VERSIONS.v74 ? writeContinue : out => writeCommand(out, { kind: step.do, ...cut }),
         );
       }
       case 'drop-lost': {
@@ -93,7 +93,7 @@ export class ShardRunner {
           const letters = [...(this.model.letters.boxes.get(queue)?.letters.keys() ?? [])].filter(isLost);
           return out => writeCommand(out, { kind: step.do, queue, positions, letters });
         });
-        return driver.lead(writeContinue, ...(driver.machine.version < VERSIONS.v0_8_0 ? [] : drops));
+        return driver.lead(writeContinue, ...(driver.machine.version < VERSIONS.v75 ? [] : drops));
       }
       case 'wait':
         driver.waitedMs += step.ms;

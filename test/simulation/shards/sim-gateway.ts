@@ -123,7 +123,7 @@ export class SimGateway {
     );
     if (LATER_FEATURES.some(feature => node.cluster.swarm.workload[feature] !== undefined))
       client.request(out => writeCommand(out, { kind: 'require-version', version: NEWEST_VERSION }), undefined);
-    else if (node.cluster.swarm.workload.streams !== undefined) client.requireVersion(VERSIONS.v0_7_0);
+    else if (node.cluster.swarm.workload.streams !== undefined) client.requireVersion(VERSIONS.v74);
     return client;
   }
 

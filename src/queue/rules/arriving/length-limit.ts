@@ -58,7 +58,7 @@ export function allowSurplus(state: ShardState, queue: QueueState): void {
 /** Called when a queue with a shared limit has stored a message. The permit comes later, so it keeps one for each consumer with room. */
 export function keepForPermit(state: ShardState, queue: QueueState): void {
   const { config, consumers } = queue;
-  if (config.length === undefined || queue.isStream || state.version < VERSIONS.v0_4_0) return;
+  if (config.length === undefined || queue.isStream || state.version < VERSIONS.v71) return;
   let [free, seen] = [0, 0];
   for (const { room } of consumers?.values() ?? []) {
     if (++seen > CREDIT_SEARCH_MAX) break;
@@ -84,11 +84,11 @@ function aboveLimit(queue: QueueState, limit: LengthLimit) {
   };
 }
 
-/** The oldest message of the lowest priority, whatever it waits for; before `v0_5_0`, a ready one first. Delayed messages come last. */
+/** The oldest message of the lowest priority, whatever it waits for; before version 72, a ready one first. Delayed messages come last. */
 function nextToDrop(state: ShardState, queue: QueueState): number {
   const { messages } = queue;
   const ready = messages.ready === 0 ? undefined : messages.leastWanted;
-  if (state.version < VERSIONS.v0_5_0)
+  if (state.version < VERSIONS.v72)
     return ready ?? (messages.behind > 0 ? messages.firstBehind(false) : wakeFirst(state, queue));
   if (messages.behind + messages.suspects === 0) return ready ?? wakeFirst(state, queue);
   const behind = messages.firstBehind(true);

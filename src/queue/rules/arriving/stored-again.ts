@@ -28,7 +28,7 @@ export function restoreArrival(state: ShardState, stream: QueueState): number {
   const { id, messages } = stream;
   const { publishedMs } = state.arriving;
   // The history of a restored queue begins now.
-  if (publishedMs === 0 || state.version < VERSIONS.v1_0_0 || !state.queues.has(id)) return state.timeMs;
+  if (publishedMs === 0 || state.version < VERSIONS.v76 || !state.queues.has(id)) return state.timeMs;
   state.tracker.touch(stream);
   state.totalsOf(stream).restoredMs = Math.floor(state.timeMs);
   scheduleDeadline(state, stream);

@@ -132,7 +132,7 @@ function checkout(state: ShardState, queue: QueueState): boolean {
 function nextInOrder(state: ShardState, queue: QueueState): QueueConsumer | undefined {
   if (queue.canary === undefined) return queue.ringFront;
   const hasNone = (one: QueueConsumer): boolean =>
-    state.version >= VERSIONS.v0_4_0
+    state.version >= VERSIONS.v71
       ? kindFor(state, queue, one, true) === 'suspects'
       : isLeftToOthers(state, queue, one, 'ready');
   return firstInOrder(queue, one => !isStopped(queue, one) && !hasNone(one));
@@ -181,7 +181,7 @@ function serveProbe(state: ShardState, queue: QueueState, isReady: boolean): boo
 /** Called when the consumers of a queue with a canary deployment have taken what they can, or a getter has got nothing. */
 export function startCanaryWait(state: ShardState, queue: QueueState, getter?: QueueConsumer): void {
   const { canary, messages } = queue;
-  if (state.version < VERSIONS.v0_4_0) legacyStartCanaryWait(state, queue);
+  if (state.version < VERSIONS.v71) legacyStartCanaryWait(state, queue);
   else if (canary!.waitsUntilMs === NEVER && messages.waiting > 0) {
     const isHeld = (one: QueueConsumer): boolean =>
       canary!.of(one)?.share !== 0 &&

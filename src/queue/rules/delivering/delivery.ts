@@ -112,7 +112,7 @@ export function listDelivery(
     ? 0
     : countAt(state, chunk.storage!, i) + failureRulesOf(state).flagsOf(state, consumer, chunk.storage!, i);
   if (consumer.isReader || isWebhookTag(consumer.tag)) list.offsets[list.length] = chunk.positionAt(i);
-  if (consumer.isReader && state.version >= VERSIONS.v0_6_0) list.arrivals[list.length] = chunk.storage!.times![i]!;
+  if (consumer.isReader && state.version >= VERSIONS.v73) list.arrivals[list.length] = chunk.storage!.times![i]!;
   if (shares[i] === LARGE) list.add(consumer.address, number, state.large.get(positions[i]!), count);
   else list.addPlain(consumer.address, number, entries[i]!, positions[i]!, lengths[i]!, count);
 }

@@ -48,7 +48,7 @@ export function takerWait(
   if (!isExempt(state, taker)) {
     const wait = taker.isPseudo ? (taker.isAlone ? 'alone' : undefined) : taker.wait;
     if (wait !== undefined) return wait;
-    const isFree = isProbe || (kind === 'suspects' && state.version < VERSIONS.v0_4_0);
+    const isFree = isProbe || (kind === 'suspects' && state.version < VERSIONS.v71);
     if (!isFree && isHalfOpen(queue, taker)) return 'trials';
     if (isStopped(queue, taker)) return 'stopped-release';
     if (kind === 'suspects' && failureRulesOf(state).hasSuspectOut?.(queue)) return 'busy';
@@ -76,7 +76,7 @@ export function blockedReasonOf(state: ShardState, queue: QueueState, taker?: Qu
  * overtake them. A queue with a TTL of 0 does not wait, because its new messages would expire.
  */
 export const awaitsUnseen = ({ pending: { unseen }, version }: ShardState, queue: QueueState): boolean =>
-  unseen.size > 0 && unseen.has(queue) && version >= VERSIONS.v0_7_0 && queue.config.messageTtlMs !== 0;
+  unseen.size > 0 && unseen.has(queue) && version >= VERSIONS.v74 && queue.config.messageTtlMs !== 0;
 
 export function breakerWait(state: ShardState, queue: QueueState, kind: Kind, isProbe = false) {
   const { circuit } = queue;
@@ -89,7 +89,7 @@ export function breakerWait(state: ShardState, queue: QueueState, kind: Kind, is
 
 /** Whether circuit breakers and canary deployments ignore the taker, because it works for an operator. */
 export const isExempt = ({ version }: ShardState, { state }: QueueConsumer): boolean =>
-  state === 'taker' || (state === 'getter' && version < VERSIONS.v0_4_0);
+  state === 'taker' || (state === 'getter' && version < VERSIONS.v71);
 
 /** Whether the taker must leave a message that needs this release to other workers. */
 export function isLeftToOthers(
@@ -101,7 +101,7 @@ export function isLeftToOthers(
   need: ReleaseNumber = NO_RELEASE,
 ): boolean {
   if (queue.canary === undefined || isExempt(state, taker)) return false;
-  if (state.version >= VERSIONS.v0_4_0) return isAboveCanaryShare(state, queue, taker, need);
+  if (state.version >= VERSIONS.v71) return isAboveCanaryShare(state, queue, taker, need);
   return !isProbe && kind !== 'reserved' && wasAboveCanaryShare(queue, taker);
 }
 
@@ -161,7 +161,7 @@ export function deliverAdmitted(
     state.deliveriesLeft--;
   }
   if (queue.canary === undefined || isExempt(state, taker)) return;
-  if (state.version >= VERSIONS.v0_4_0) countCanaryDelivery(queue.canary, taker);
+  if (state.version >= VERSIONS.v71) countCanaryDelivery(queue.canary, taker);
   else if (!isProbe && kind !== 'suspects') legacyCountDelivery(queue.canary, taker);
 }
 

@@ -62,7 +62,7 @@ export function deliveredLate(
   if (config.groupRate === undefined) return;
   for (const messageGroup of groups) {
     // The group may have had another delivery since `sentMs`.
-    const keptMs = state.version >= VERSIONS.v0_5_0 ? pace.pauseEndMs(messageGroup) : 0;
+    const keptMs = state.version >= VERSIONS.v72 ? pace.pauseEndMs(messageGroup) : 0;
     pace.pause(messageGroup, state.timeMs, Math.max(keptMs, sentMs + stepMsOf(config.groupRate)));
     pauseOffered(state, queue, messageGroup, pace.pauseEndMs(messageGroup));
   }

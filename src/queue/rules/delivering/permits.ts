@@ -72,7 +72,7 @@ export function takePermitForGet(state: ShardState, queue: QueueState): boolean 
   const { permits } = queue;
   if (permits === undefined) return true;
   state.tracker.touch(queue);
-  if (state.version < VERSIONS.v0_4_0) permits.keptUntilMs = state.timeMs + EARLIER_PERMIT_KEPT_MS;
+  if (state.version < VERSIONS.v71) permits.keptUntilMs = state.timeMs + EARLIER_PERMIT_KEPT_MS;
   else if (permits.left === 0) permits.missed(state.timeMs);
   state.effects.addLimited(queue.id);
   return takePermit(state, queue);

@@ -7,7 +7,7 @@ import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 
-/** Canary deployments before `VERSIONS.v0_4_0`. Only logs of earlier releases need these rules. */
+/** Canary deployments before version 71. Only logs of earlier releases need these rules. */
 
 /** Workers without a release, and consumers without a name, count as older than all others. */
 export function legacyRegisterRelease(

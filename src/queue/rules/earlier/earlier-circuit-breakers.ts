@@ -25,7 +25,7 @@ const FAILED_PROBES = 2;
 const ENDS: ReadonlySet<Settlement> = new Set([Settlement.lost, Settlement.ended, Settlement.spared]);
 
 /**
- * Circuit breakers before `v0_6_0`. Only logs of earlier releases need these rules.
+ * Circuit breakers before version 73. Only logs of earlier releases need these rules.
  *
  * The circuit breaker of a queue tells three causes of failures apart. A message is new until one of its failures has counted, or it has
  * helped to open the circuit.
@@ -56,7 +56,7 @@ export function holdsBack({ circuit, messages }: QueueState, areSuspects: boolea
 
 /**
  * Notes the end of a delivery, and returns how it counts for the message. `isLast`: the queue would give the message up. `isAcknowledged`: the
- * message leaves the queue; this can be a failure only from `v0_5_0` on.
+ * message leaves the queue; this can be a failure only from version 72 on.
  */
 export function classifyOutcome(
   state: ShardState,
@@ -93,7 +93,7 @@ export function classifyOutcome(
   // An acknowledged failure cannot repeat, so it joins the row even if an earlier attempt has counted, for example in a crash.
   const mayJoin = counts[i] === (pardons?.[i] ?? 0) || (isAcknowledged && !row.has(position));
   const isNew = mayJoin && !chunk.storage!.hasOpenedCircuit(i);
-  const limitedGroup = state.version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, chunk, i) ? 0 : messageGroup;
+  const limitedGroup = state.version >= VERSIONS.v72 && isOnlyGroup(queue, chunk, i) ? 0 : messageGroup;
   if (isNew && row.size < CIRCUIT_ROW_MAX && countOf(row, limitedGroup) < most / 2) {
     // A failure of the only group keeps its full weight when a second group arrives.
     row.set(position, limitedGroup);
@@ -108,7 +108,7 @@ export function classifyOutcome(
     circuit.openSinceMs = state.timeMs;
     resetProbes(circuit, state.timeMs);
   }
-  if (!circuit.isOpen || state.version < VERSIONS.v0_5_0) return isTooEarly ? Settlement.released : how;
+  if (!circuit.isOpen || state.version < VERSIONS.v72) return isTooEarly ? Settlement.released : how;
   changeRow(state, queue, (storage, slot) => storage.markOpenedCircuit(slot));
   // The probes may still confirm an outage, so no message is given up meanwhile, also if it is not in the row.
   return isLast ? Settlement.released : how;
@@ -141,7 +141,7 @@ export function beforeJoiningGroup(
   messageGroup: number,
 ): void {
   const isSecond = grouped!.groupCount === 1 && grouped!.frontOf(messageGroup) === undefined;
-  if (!circuit!.isOpen || !isSecond || !grouped!.has(circuit!.lastTried) || version < VERSIONS.v0_5_0) return;
+  if (!circuit!.isOpen || !isSecond || !grouped!.has(circuit!.lastTried) || version < VERSIONS.v72) return;
   circuit!.nextProbeMs = 0;
   // A probe with an even number takes the newest message.
   circuit!.probes += circuit!.probes % 2;
@@ -163,7 +163,7 @@ function countSuccess({ version, timeMs }: ShardState, queue: QueueState, { seri
   circuit.row.clear();
   if (!isLimiting(circuit)) return;
   // If no consumer waits for a message, and every getter has room, the window is no longer needed.
-  const getters = version < VERSIONS.v0_4_0 ? [] : [...queue.consumers!.values()].filter(one => one.state === 'getter');
+  const getters = version < VERSIONS.v71 ? [] : [...queue.consumers!.values()].filter(one => one.state === 'getter');
   const isWanted = queue.ringFront !== undefined || getters.length > circuit.window;
   if (!isWanted || queue.messages.ready + queue.messages.reserved === 0) circuit.window = 0;
   else if (wasOutage && version >= VERSIONS.longJobs) circuit.window = queue.messages.unacked + 1;
@@ -208,11 +208,11 @@ export function probeDelivered(
   circuit.probes++;
   // The next probe may already have its message and consumer.
   circuit.heldUntilMs = circuit.nextProbeMs;
-  if (version === VERSIONS.v0_4_0 && !taker.isPseudo) moveToBackForProbes(queue, taker);
+  if (version === VERSIONS.v71 && !taker.isPseudo) moveToBackForProbes(queue, taker);
 }
 
 /**
- * Called in logs of version `v0_4_0` when the consumer has got a probe. All others come before its next one. A busy consumer keeps its place,
+ * Called in logs of version 71 when the consumer has got a probe. All others come before its next one. A busy consumer keeps its place,
  * and one that connects again joins at the end.
  */
 function moveToBackForProbes(queue: QueueState, taker: QueueConsumer): void {
@@ -232,7 +232,7 @@ export function nextProbeMessage({ timeMs, version }: ShardState, queue: QueueSt
   const { messages, circuit, grouped } = queue;
   const { isOpen, probes, lastTried } = circuit!;
   // The list of a queue with groups does not tell where its new messages begin.
-  const isGrouped = grouped !== undefined && version >= VERSIONS.v0_5_0;
+  const isGrouped = grouped !== undefined && version >= VERSIONS.v72;
   const [head, tail] = [isGrouped ? messages.leastWanted : messages.head, messages.tail];
   const isNewest = isOpen && probes % 2 === 0;
   const sparesDeferred = !messages.has(lastTried) || !wasTried(queue, lastTried);
@@ -250,11 +250,10 @@ export function nextProbeMessage({ timeMs, version }: ShardState, queue: QueueSt
     if (mayTry(position, true)) return position;
   }
   // The message after one that has left may be its retry.
-  if (version >= VERSIONS.v0_5_0 && !messages.has(lastTried)) return messages.firstReady;
+  if (version >= VERSIONS.v72 && !messages.has(lastTried)) return messages.firstReady;
   // Messages and consumers both take turns, so a good message could meet the same broken consumer in each round. A repeated probe shifts
   // the rounds. Square numbers have no period that a round could share.
-  const isRepeated =
-    version >= VERSIONS.v0_5_0 && isOpen && probes > FAILED_PROBES && Number.isInteger(Math.sqrt(probes));
+  const isRepeated = version >= VERSIONS.v72 && isOpen && probes > FAILED_PROBES && Number.isInteger(Math.sqrt(probes));
   if (isRepeated && mayTry(lastTried, false)) return lastTried;
   const end = Math.min(tail, lastTried + SEARCH_MAX);
   for (let position = lastTried + 1; position < end; position++) if (mayTry(position, false)) return position;
@@ -292,13 +291,13 @@ function wasTried({ messages }: QueueState, position: number): boolean {
 /** A consumer that has not failed too often comes first. If the probes that confirm an outage have not helped, all consumers take turns. */
 export function takerOfProbe(state: ShardState, queue: QueueState, mayTake: (one: QueueConsumer) => boolean) {
   const { isOpen, failures, probes } = queue.circuit!;
-  const isForAll = isOpen && probes >= FAILED_PROBES && state.version >= VERSIONS.v0_4_0;
+  const isForAll = isOpen && probes >= FAILED_PROBES && state.version >= VERSIONS.v71;
   const sound = isLimiting(queue.circuit!)
     ? firstInOrder(queue, one => mayTake(one) && !isHalfOpen(queue, one))
     : undefined;
   if (sound !== undefined && !isForAll) return sound;
   const hasTurn = (one: QueueConsumer): boolean => isForAll || isHalfOpen(queue, one);
-  if (state.version >= VERSIONS.v0_5_0 && (isForAll || failures.size > 0)) {
+  if (state.version >= VERSIONS.v72 && (isForAll || failures.size > 0)) {
     // The number of the probe selects the consumer, so one that connects again loses no turn. A busy one leaves it to the next.
     const able = [...(queue.consumers?.values() ?? [])].filter(one => one.isConsuming && hasTurn(one));
     const at = probes % Math.max(1, able.length);

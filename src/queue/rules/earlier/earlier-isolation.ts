@@ -14,7 +14,7 @@ import { scheduleDeadline } from '../next-deadline.ts';
 const SUSPECT_WAIT_MS = 60_000;
 
 /**
- * The isolation before `v0_6_0`. Only logs of earlier releases need these rules.
+ * The isolation before version 73. Only logs of earlier releases need these rules.
  *
  * A poison message crashes its process, and the crash counts as a failure of every message that the process held. So a message that was lost
  * twice is a suspect, and is isolated before the others reach the delivery limit with it.
@@ -25,7 +25,7 @@ const SUSPECT_WAIT_MS = 60_000;
  * - Workers may keep messages for hours. So the isolation ends a minute after a message of the queue was last isolated or delivered alone
  *   (`isolation-deadline.ts`).
  *
- * Before `v0_5_0`, each suspect waits for a minute of its own, and any number of them may be out for any time.
+ * Before version 72, each suspect waits for a minute of its own, and any number of them may be out for any time.
  */
 
 /**
@@ -38,7 +38,7 @@ const SUSPECT_WAIT_MS = 60_000;
 export function mayIsolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean) {
   const isNeeded = queue.config.deliveryLimit !== undefined && queue.circuit?.isOpen !== true;
   const isInOrder = queue.config.groupConcurrency !== undefined || (queue.grouped?.isFront(chunk, i) ?? true);
-  const isWanted = (isNeeded && isInOrder) || state.version < VERSIONS.v0_5_0;
+  const isWanted = (isNeeded && isInOrder) || state.version < VERSIONS.v72;
   if (isWanted && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
   state.tracker.touch(chunk);
   chunk.storage!.setCrashes(i, SUSPECT_CRASHES - 1);
@@ -47,7 +47,7 @@ export function mayIsolate(state: ShardState, queue: QueueState, chunk: Referenc
 
 /** Makes a suspect wait for a consumer that holds no other message. Its page must have been touched. */
 export function isolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): void {
-  const hasDeadline = state.version >= VERSIONS.v0_5_0;
+  const hasDeadline = state.version >= VERSIONS.v72;
   queue.messages.setAside(chunk, i, hasDeadline ? NEVER : state.timeMs + SUSPECT_WAIT_MS, ReferenceState.suspect);
   if (hasDeadline) extendIsolation(state, queue, queue.isolation?.holder ?? 0);
 }
@@ -61,7 +61,7 @@ export function suspectDelivered(
 ): void {
   if (storage!.states[i] !== ReferenceState.suspect) return;
   const queue = consumer.queue!;
-  if (state.version >= VERSIONS.v0_5_0) {
+  if (state.version >= VERSIONS.v72) {
     if (consumer.state === 'taker') return;
     extendIsolation(state, queue, consumer.serial);
   }
@@ -83,7 +83,7 @@ export const isFreeForSuspect = ({ unsettled }: QueueConsumer): boolean => unset
 export const hasSuspectOut = ({ isolation }: QueueState): boolean => isolation !== undefined && isolation.holder !== 0;
 
 export const flagsOf = ({ version }: ShardState, { isAlone }: QueueConsumer): number =>
-  isAlone && version >= VERSIONS.v0_5_0 ? ISOLATED : 0;
+  isAlone && version >= VERSIONS.v72 ? ISOLATED : 0;
 
 /** Called when a consumer has settled its suspect. The next one may follow. The queue's page must have been touched. */
 export function admitNextSuspect(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
@@ -106,7 +106,7 @@ export function releaseHolders(state: ShardState, queue: QueueState): void {
 export function restoreHolders({ version }: ShardState, queue: QueueState): void {
   for (const consumer of queue.consumers?.values() ?? []) {
     consumer.isAlone =
-      version >= VERSIONS.v0_5_0 ? consumer.serial === queue.isolation?.holder : holdsSuspect(queue, consumer);
+      version >= VERSIONS.v72 ? consumer.serial === queue.isolation?.holder : holdsSuspect(queue, consumer);
   }
 }
 

@@ -2,7 +2,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 
 /**
- * The age of a result follows from its expiry and `x-track`. Before `v0_7_0`, a change of `x-track` left the expiries as they were. Such
+ * The age of a result follows from its expiry and `x-track`. Before version 74, a change of `x-track` left the expiries as they were. Such
  * results get the latest time at which their entries can have arrived.
  */
 export function dateResults(state: ShardState, { messages, messageTtlMs }: QueueState): void {

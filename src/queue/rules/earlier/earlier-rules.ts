@@ -21,7 +21,7 @@ import {
   suspectDelivered,
 } from './earlier-isolation.ts';
 
-/** The rules for failing messages before `v0_6_0`. */
+/** The rules for failing messages before version 73. */
 export const EARLIER_RULES: FailureRules = {
   holdsBack,
   takerOfProbe,
@@ -40,7 +40,7 @@ export const EARLIER_RULES: FailureRules = {
   hasSuspectOut,
 };
 
-/** Called when the version reaches `v0_6_0`. An open circuit stays open, and suspects stay suspects. The ramp-up and the deadline end. */
+/** Called when the version reaches version 73. An open circuit stays open, and suspects stay suspects. The ramp-up and the deadline end. */
 export function leaveEarlierRules(state: ShardState, queue: QueueState): void {
   const { circuit, config, consumers, messages, isolation } = queue;
   adoptHeldSuspects(state, queue);

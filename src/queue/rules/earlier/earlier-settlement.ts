@@ -15,7 +15,7 @@ import { type Fate, kindOfReturn, reachesLimit, track } from '../settling/fate.t
 import { classifyOutcome } from './earlier-circuit-breakers.ts';
 import { admitNextSuspect } from './earlier-isolation.ts';
 
-/** The end of a delivery before `v0_6_0`. Only logs of earlier releases need these rules. */
+/** The end of a delivery before version 73. Only logs of earlier releases need these rules. */
 
 /** How often a consumer may end in an orderly manner while it works on the same message, before this counts as a failure. */
 const FREE_ENDS = 2;
@@ -34,12 +34,12 @@ export function concludeEarlierDelivery(
   if (consumer.isAlone && consumer.unsettled.count === 0) admitNextSuspect(state, queue, consumer);
   const isAcknowledged = isDone(asked);
   const told = asked === Settlement.ended ? endOf(consumer, storage, i) : asked;
-  const isOfOne = hasFailed(told) && consumer.tag === SHARED_WEBHOOK_TAG && state.version >= VERSIONS.v0_4_0;
+  const isOfOne = hasFailed(told) && consumer.tag === SHARED_WEBHOOK_TAG && state.version >= VERSIONS.v71;
   const isUncalled = told === Settlement.released && terms.attempt === undefined && isWebhookTag(consumer.tag);
   if (isOfOne && isUncalled) queue.pace?.stepBack(queue.config.rate);
-  if (isUncalled && queue.permits !== undefined && state.version >= VERSIONS.v0_5_0) queue.permits.returned++;
+  if (isUncalled && queue.permits !== undefined && state.version >= VERSIONS.v72) queue.permits.returned++;
   const isJudged = queue.circuit !== undefined && !isOfOne && !isExempt(state, consumer);
-  const toldFailure = isAcknowledged && state.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
+  const toldFailure = isAcknowledged && state.version >= VERSIONS.v72 ? terms.attempt : undefined;
   const outcome = toldFailure === undefined ? told : Settlement.failed;
   const isLast = !isAcknowledged && reachesLimit(queue, chunk, i, told);
   const judged = isJudged ? classifyOutcome(state, consumer, chunk, i, outcome, isLast, isAcknowledged) : told;

@@ -7,7 +7,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { listDelivery, nextPosition } from '../delivering/delivery.ts';
 
 /**
- * Before `v0_7_0`, nodes give readers credit in the shard, and keep it until they learn of that version. Such a reader
+ * Before version 74, nodes give readers credit in the shard, and keep it until they learn of that version. Such a reader
  * receives the messages after its cursor through the log, in turn with the other readers. Settling a delivery, in
  * whatever way, only makes room for the next one.
  *

@@ -29,8 +29,7 @@ import { isHalfOpen } from './circuit-breaker.ts';
 export function registerRelease(state: ShardState, queue: QueueState, taker: QueueConsumer, start?: number): void {
   const { canary, config } = queue;
   if (canary === undefined || canary.of(taker) !== undefined) return;
-  if (state.version < VERSIONS.v0_4_0)
-    legacyRegisterRelease(canary, taker, start ?? config.releaseStart!, state.timeMs);
+  if (state.version < VERSIONS.v71) legacyRegisterRelease(canary, taker, start ?? config.releaseStart!, state.timeMs);
   else if (taker.isWorker) {
     const isFirst = taker.releaseName === '' || [...canary.known.values()].every(({ share }) => share === 0);
     canary.add(taker.releaseName, start ?? (isFirst ? WHOLE : config.releaseStart!), state.timeMs);
@@ -42,7 +41,7 @@ export const isStopped = ({ canary }: QueueState, taker: QueueConsumer): boolean
   canary !== undefined && canary.of(taker)?.isStopped === true;
 
 /** Whether the taker finishes jobs by a lease, and so counts as a busy worker. */
-const isBusy = ({ version }: ShardState, taker: QueueConsumer): boolean => taker.isLeased && version >= VERSIONS.v1_0_0;
+const isBusy = ({ version }: ShardState, taker: QueueConsumer): boolean => taker.isLeased && version >= VERSIONS.v76;
 
 /** Whether a worker of an earlier release is connected or has a lease, is not suspended, and could take a message that needs this release. */
 function hasEarlierWorker(state: ShardState, queue: QueueState, own: CanaryRelease, need: ReleaseNumber): boolean {
@@ -107,7 +106,7 @@ const FAILURES: ReadonlySet<Settlement> = new Set([failed, postponed, Settlement
 export function countWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
   const canary = queue.canary!;
   const own = canary.of(taker);
-  const isNew = state.version >= VERSIONS.v0_4_0;
+  const isNew = state.version >= VERSIONS.v71;
   const isFailure = FAILURES.has(how);
   if (own === undefined || (!isFailure && how !== settle && !(isNew && how === taken))) return;
   const isLost = taker.session.isEnded && !isBusy(state, taker);

@@ -62,4 +62,4 @@ const RULES: FailureRules = {
 };
 
 export const failureRulesOf = ({ version }: ShardState): FailureRules =>
-  version >= VERSIONS.v0_6_0 ? RULES : EARLIER_RULES;
+  version >= VERSIONS.v73 ? RULES : EARLIER_RULES;

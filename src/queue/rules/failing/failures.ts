@@ -47,7 +47,7 @@ export function storeFailure(
   state.tracker.touch(chunk);
   const columns = chunk.storage!.failureColumns();
   releaseTexts(queue.failures, chunk, i);
-  const alike = state.version >= VERSIONS.v0_4_0 ? normalizeReason(reason) : withoutNumbers(reason);
+  const alike = state.version >= VERSIONS.v71 ? normalizeReason(reason) : withoutNumbers(reason);
   const numbers = queue.failures.take(state.tracker, alike, worker);
   columns.set(i, Math.max(1, Math.floor(state.timeMs / SECOND_MS)), numbers.reason, numbers.worker);
   state.hash.mix(numbers.reason ^ numbers.worker);
@@ -73,7 +73,7 @@ export function lastAttempt(
   i: number,
 ): FailedAttempt | undefined {
   const last = lastFailure(queue, chunk, i);
-  if (last === undefined || !queue.failures!.isFull || state.version < VERSIONS.v0_7_0) return last;
+  if (last === undefined || !queue.failures!.isFull || state.version < VERSIONS.v74) return last;
   const id = chunk.storage!.idOf(i, 'tracked');
   const found = id && queue.tracking?.attempts?.find(id, last.timeMs, { ms: SECOND_MS, idsMax: ATTEMPTS_MAX });
   const { worker = '', reason = '' } = found?.page.endAt(found.slot) ?? {};

@@ -43,7 +43,7 @@ function halfOpenAndSound(queue: QueueState, mayTake: (one: QueueConsumer) => bo
  */
 export function probeMessage({ timeMs, version }: ShardState, queue: QueueState, mayHave: MayHave): number | undefined {
   const { messages, circuit } = queue;
-  const deferredTries = version >= VERSIONS.v0_7_0 ? 0.5 : 1;
+  const deferredTries = version >= VERSIONS.v74 ? 0.5 : 1;
   const isNewest = circuit!.probes % 2 === 0;
   const chunks = [...messages.chunks!.values()].filter(one => one.alive > 0 && one.generation === messages.generation);
   let best: number | undefined;

@@ -43,7 +43,7 @@ function onDeadLetterRoom(state: ShardState, queue: QueueState): void {
   scheduleDeadline(state, queue);
   const hasSurplus = state.version >= VERSIONS.liveSettings && queue.config.length !== undefined;
   const { ready, waiting } = queue.messages;
-  const mayServe = state.version >= VERSIONS.v0_7_0 ? waiting > 0 : ready > 0 && queue.ringFront !== undefined;
+  const mayServe = state.version >= VERSIONS.v74 ? waiting > 0 : ready > 0 && queue.ringFront !== undefined;
   if (mayServe || hasSurplus) state.pending.touch(queue);
 }
 

@@ -78,28 +78,27 @@ export function restoreExpiries(state: ShardState, { messages }: QueueState): vo
 export function raiseVersion(state: ShardState, version: number): void {
   const hadOrder = state.version >= VERSIONS.deadLetters;
   const hadTotals = state.version >= VERSIONS.queueTotals;
-  const hadNames = state.version >= VERSIONS.v0_4_0;
-  const hadIsolation = state.version >= VERSIONS.v0_5_0;
-  const hadEarlierRules = state.version < VERSIONS.v0_6_0;
-  const hadFixedResults = state.version < VERSIONS.v0_7_0;
-  const hadLastingCredit = state.version < VERSIONS.v1_0_0;
+  const hadNames = state.version >= VERSIONS.v71;
+  const hadIsolation = state.version >= VERSIONS.v72;
+  const hadEarlierRules = state.version < VERSIONS.v73;
+  const hadFixedResults = state.version < VERSIONS.v74;
+  const hadLastingCredit = state.version < VERSIONS.v76;
   state.raiseVersion(version);
   // Otherwise a replica that is restored in this term would end credit that the others keep.
-  if (hadLastingCredit && state.version >= VERSIONS.v1_0_0) bringKeysToTerm(state);
+  if (hadLastingCredit && state.version >= VERSIONS.v76) bringKeysToTerm(state);
   // The order of `queues` differs between replicas.
   const inOrder = (): QueueState[] => [...state.queues.values()].sort((a, b) => a.id - b.id);
   // Nothing would end the isolation of the consumers that hold suspects now.
-  if (!hadIsolation && state.version >= VERSIONS.v0_5_0) for (const queue of inOrder()) releaseHolders(state, queue);
-  if (hadEarlierRules && state.version >= VERSIONS.v0_6_0)
-    for (const queue of inOrder()) leaveEarlierRules(state, queue);
-  if (hadFixedResults && state.version >= VERSIONS.v0_7_0) {
+  if (!hadIsolation && state.version >= VERSIONS.v72) for (const queue of inOrder()) releaseHolders(state, queue);
+  if (hadEarlierRules && state.version >= VERSIONS.v73) for (const queue of inOrder()) leaveEarlierRules(state, queue);
+  if (hadFixedResults && state.version >= VERSIONS.v74) {
     for (const results of inOrder().flatMap(({ id }) => state.histories.get(resultsId(id)) ?? [])) {
       dateResults(state, results);
       restoreExpiries(state, results);
       scheduleDeadline(state, results);
     }
   }
-  if (!hadNames && state.version >= VERSIONS.v0_4_0) for (const queue of state.queues.values()) readNames(state, queue);
+  if (!hadNames && state.version >= VERSIONS.v71) for (const queue of state.queues.values()) readNames(state, queue);
   // Before this version, each replica counted from its own start.
   if (!hadTotals && state.version >= VERSIONS.queueTotals)
     for (const queue of state.queues.values()) queue.totals = undefined;

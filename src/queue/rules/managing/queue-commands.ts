@@ -79,7 +79,7 @@ export function countQueue(state: ShardState, command: CommandOf<'count'>): Outc
   const queue = state.readable(command.queue);
   if (!queue) return { kind: 'no-such-queue' };
   restartIdleTime(state, queue);
-  const leases = state.version >= VERSIONS.v1_0_0 ? queue.leaseCount : 0;
+  const leases = state.version >= VERSIONS.v76 ? queue.leaseCount : 0;
   return { kind: 'counted', ready: queue.messages.waiting, consumers: queue.consumerCount + leases };
 }
 

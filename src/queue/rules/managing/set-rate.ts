@@ -36,7 +36,7 @@ export function changeRate(
   { pace, config: { rate } }: QueueState,
   before: DeliveryRate | undefined,
 ): void {
-  if (pace === undefined || rate === undefined || state.version < VERSIONS.v0_4_0) return;
+  if (pace === undefined || rate === undefined || state.version < VERSIONS.v71) return;
   if (rate.perSecond === before?.perSecond && rate.burst === before.burst) return;
   pace.nextMs = Math.min(pace.nextMs, state.timeMs + rate.burst * stepMsOf(rate.perSecond));
   pace.heldUntilMs = NEVER;

@@ -40,7 +40,7 @@ export function holdMessageGroups(state: ShardState, queue: QueueState): void {
   reached(before === undefined ? 'shard.groups-held' : 'shard.held-groups-told');
   // Until now, nothing was delivered, and the first message of each group was ready.
   // The list of another partition grows when a deferred message joins its group there.
-  const told = state.version >= VERSIONS.v0_5_0 ? new Set([...(before ?? []), ...now]) : (before ?? now);
+  const told = state.version >= VERSIONS.v72 ? new Set([...(before ?? []), ...now]) : (before ?? now);
   for (const messageGroup of [...told].flatMap(held => grouped!.groupsOf(held))) {
     const isHeld = hasGroup(now, messageGroup);
     if (isHeld && hasGroup(before, messageGroup)) continue;

@@ -146,7 +146,7 @@ export function storePartitionNumbers(
   const { pace, config } = queue;
   const given = numbers.delivered + numbers.got - elsewhere.delivered - elsewhere.got;
   // Clients can take from both shards at once, so this one uses only what the old one leaves of the rate.
-  if (config.rate !== undefined && given > 0 && state.version >= VERSIONS.v0_4_0)
+  if (config.rate !== undefined && given > 0 && state.version >= VERSIONS.v71)
     asserted(pace, 'a queue with a rate limit has a pace').stepElsewhere(state.timeMs, config.rate, given);
   // The client that got it uses the whole queue.
   if (numbers.got > elsewhere.got) restartIdleTime(state, queue);
@@ -158,7 +158,7 @@ export function endPartition(state: ShardState, command: CommandOf<'end-part' | 
   const queue = state.queues.get(id);
   if (queue?.isSealed !== true) return;
   const isNeeded = state.departures.isUnderWay(id) || (kind === 'end-part' && remainingContent(queue) === 'messages');
-  if (isNeeded && state.version >= VERSIONS.v0_5_0) return;
+  if (isNeeded && state.version >= VERSIONS.v72) return;
   reached('shard.part-ended');
   remove(state, queue, 'queue-moved');
   state.tracker.touch(state.departures);
@@ -191,7 +191,7 @@ function whyIndivisible(queue: QueueState, version: number): DepartureRefusal | 
   if (delays === true) return 'messages';
   // The new shard does not know the ids of the messages in the old one.
   if (deduplication !== undefined && deduplication.window === undefined) return 'ids';
-  if (version >= VERSIONS.v0_5_0 && hasManyDelayedGroups(queue)) return 'delayed';
+  if (version >= VERSIONS.v72 && hasManyDelayedGroups(queue)) return 'delayed';
   if (queue.grouped !== undefined && queue.messages.deferred > 0) return 'deferred';
   return messageTtlMs < DIVIDED_TTL_MS_MIN ? 'ttl' : undefined;
 }
@@ -235,7 +235,7 @@ function refusalOf(
   if (queue.isStream || isRemembered) return 'history';
   if (queue.config.autoDelete) return 'auto-delete';
   const { ready = 0, unacked = 0, resting = 0 } = queue.totals?.elsewhere ?? {};
-  if (state.version >= VERSIONS.v0_5_0 && ready + unacked + resting > 0) return 'parts';
+  if (state.version >= VERSIONS.v72 && ready + unacked + resting > 0) return 'parts';
   const content = remainingContent(queue);
   if (content !== undefined && !mayDivide) return content;
   const kept = content && whyIndivisible(queue, state.version);

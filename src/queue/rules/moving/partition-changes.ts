@@ -84,7 +84,7 @@ function learnIds(state: ShardState, queue: QueueState, ids: readonly KnownId[])
   if (window === undefined) return;
   const known = windowOf(state, queue);
   const unknown = ids.filter(({ digest }) => !known.knows(digest, state.timeMs, window));
-  if (state.version >= VERSIONS.v0_7_0) known.merge(state.tracker, unknown, state.timeMs, window);
+  if (state.version >= VERSIONS.v74) known.merge(state.tracker, unknown, state.timeMs, window);
   else {
     const all = [...unknown, ...allIds(state, queue.id)];
     known.clear(state.tracker);

@@ -16,7 +16,7 @@ export function changeTracking(state: ShardState, queue: QueueState, before: Que
   const isWanted = queue.config.track !== undefined;
   changeResults(state, queue);
   // Higher limits bring back nothing that the former ones have deleted.
-  if (isWanted && before !== undefined && state.version >= VERSIONS.v0_7_0)
+  if (isWanted && before !== undefined && state.version >= VERSIONS.v74)
     queue.tracking!.sinceMs = queue.tracking!.knownSinceMs(state.timeMs, before);
   if (isWanted === (before !== undefined)) return;
   if (isWanted) {
@@ -48,7 +48,7 @@ function changeResults(state: ShardState, { id, config }: QueueState): void {
   const beforeMs = results.messageTtlMs;
   if (config.track === undefined) purge(state, results);
   else results.configure(resultsConfig(config));
-  if (config.track !== undefined && state.version >= VERSIONS.v0_7_0) {
+  if (config.track !== undefined && state.version >= VERSIONS.v74) {
     if (results.messageTtlMs !== beforeMs) shiftExpiries(state, results, results.messageTtlMs - beforeMs);
     if (results.messages.ready > config.track.idsMax) state.pending.touch(results);
   }

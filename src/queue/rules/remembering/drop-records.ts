@@ -90,7 +90,7 @@ function dropEnds(state: ShardState, ends: IdWindow<EndPage>, throughMs: number)
 
 /** Frees the ends and ids that the settings no longer cover, without waiting for new ones. False: this `apply` has reached its limit. */
 export function dropForgotten(state: ShardState, { config, tracking, idWindow }: QueueState): boolean {
-  if (state.version < VERSIONS.v0_7_0) return true;
+  if (state.version < VERSIONS.v74) return true;
   const { timeMs } = state;
   const { track, deduplication } = config;
   return (

@@ -41,7 +41,7 @@ export function publishedRetries(
   id: Digest,
   hasEnded: boolean,
 ): PublishedRetries | undefined {
-  if (version < VERSIONS.v0_6_0 || track === undefined || tracking === undefined) return undefined;
+  if (version < VERSIONS.v73 || track === undefined || tracking === undefined) return undefined;
   const failed: FailedAttemptView[] = [];
   let [attempts, sinceMs] = [0, Number.NEGATIVE_INFINITY];
   const earlierEnds = tracking.ends.places(id, timeMs, track);
@@ -67,7 +67,7 @@ export function publishedRetries(
 
 /** Records the number of the arriving message among the retries of its job. The queue has stored it at `position`. */
 export function countRetry({ version, arriving }: ShardState, queue: QueueState, position: number): void {
-  const retry = version >= VERSIONS.v0_7_0 && knowsRetries(queue.config) ? (stageIn(arriving.ids)?.retry ?? 0) : 0;
+  const retry = version >= VERSIONS.v74 && knowsRetries(queue.config) ? (stageIn(arriving.ids)?.retry ?? 0) : 0;
   const isDelayed =
     version >= VERSIONS.v1_1_0 &&
     !queue.isStream &&
@@ -85,7 +85,7 @@ export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: 
   const { ids } = state.arriving;
   const { config, tracking } = queue;
   const id = stageIn(ids)?.retry ? trackedDigestIn(ids) : undefined;
-  if (state.version < VERSIONS.v0_7_0 || id === undefined || config.track === undefined) return false;
+  if (state.version < VERSIONS.v74 || id === undefined || config.track === undefined) return false;
   // The acknowledgement of the attempt can come before its retry.
   const last = tracking!.ends.find(id, state.timeMs, config.track);
   if (!tracking!.living.knows(id) && (last === undefined || isFinal(last))) return false;

@@ -27,7 +27,7 @@ export function positionOf(state: ShardState, queue: QueueId, id: Digest, mode: 
 
 /** The position of the result of an id in the queue with results. */
 export function resultPosition(state: ShardState, queue: QueueId, id: Digest): number | undefined {
-  for (const mode of state.version >= VERSIONS.v0_8_0 ? LATEST_FIRST : STORED_MODES) {
+  for (const mode of state.version >= VERSIONS.v75 ? LATEST_FIRST : STORED_MODES) {
     const position = positionOf(state, queue, id, mode);
     if (position !== undefined) return position;
   }
@@ -53,7 +53,7 @@ export function reasonOfDone(
   id: Digest | undefined,
   remark = '',
 ): string | undefined {
-  if (state.version < VERSIONS.v0_8_0) return undefined;
+  if (state.version < VERSIONS.v75) return undefined;
   if (remark !== '') return remark;
   return id && positionOf(state, queue, id, ResultMode.ofMessage) !== undefined ? HAD_RESULT : undefined;
 }

@@ -46,7 +46,7 @@ export function storeOffset(
 
 /** Forgets the lowest offset if retention has deleted the message after it. A reader that can continue without a gap keeps its name. */
 function forgetPassed({ version }: ShardState, { messages }: QueueState, offsets: Map<string, number>): boolean {
-  if (version < VERSIONS.v0_7_0) return false;
+  if (version < VERSIONS.v74) return false;
   const [name, offset] = [...offsets].reduce((lowest, each) => (each[1] < lowest[1] ? each : lowest));
   return offset + 1 < messages.head && offsets.delete(name);
 }
@@ -74,7 +74,7 @@ export const isNamedPublish = (
   publish: ProducerSequence,
 ): boolean =>
   isNamed(publish.publisher[1]) &&
-  version >= (isWide(publish) ? VERSIONS.v0_7_0 : VERSIONS.v0_6_0) &&
+  version >= (isWide(publish) ? VERSIONS.v74 : VERSIONS.v73) &&
   queues.length === 1 &&
   queues[0]!.isStream;
 

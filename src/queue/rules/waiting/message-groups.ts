@@ -19,7 +19,7 @@ export function joinMessageGroup(
   told: number | undefined,
   isBarrier: boolean,
 ): void {
-  const messageGroup = told && queue.grouped!.numberFor(told, state.version >= VERSIONS.v0_5_0);
+  const messageGroup = told && queue.grouped!.numberFor(told, state.version >= VERSIONS.v72);
   if (queue.circuit !== undefined && messageGroup !== undefined)
     failureRulesOf(state).beforeJoiningGroup?.(state, queue, messageGroup);
   if (queue.turns !== undefined) joinTurn(queue.turns, position, messageGroup, isBarrier);

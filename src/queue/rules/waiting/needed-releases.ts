@@ -76,7 +76,7 @@ export function missingRelease({ messages, consumers, singleActive }: QueueState
 /** Whether all messages that are left are delayed, need a release of which no consumer takes messages, or wait behind such messages. */
 export function isStranded(queue: QueueState, version: number): boolean {
   const { ready, suspects, delayed, unacked, reserved, kept } = queue.messages;
-  if (ready + suspects + unacked > 0 || (delayed > 0 && version < VERSIONS.v0_5_0)) return false;
+  if (ready + suspects + unacked > 0 || (delayed > 0 && version < VERSIONS.v72)) return false;
   if (reserved === 0) return delayed > 0;
   const mayTake = (one: QueueConsumer): boolean =>
     one.state === 'active' && !one.isSuspended && !isStopped(queue, one) && kept!.reserved.countFor(one.release) > 0;

@@ -20,7 +20,7 @@ export function regroup(state: ShardState, queue: QueueState): void {
   queue.grouped!.beginRegrouping();
   queue.turns = queue.grouped!.hasTurns ? queue.grouped : undefined;
   state.pending.regroups.add(queue);
-  if (state.version < VERSIONS.v0_4_0) state.regroupsLeft = Number.POSITIVE_INFINITY;
+  if (state.version < VERSIONS.v71) state.regroupsLeft = Number.POSITIVE_INFINITY;
   continueRegroups(state);
 }
 
@@ -49,7 +49,7 @@ function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChu
   const [list, storage, position] = [queue.grouped!, chunk.storage!, chunk.positionAt(i)];
   const messageGroup = storage.messageGroupOf(i);
   const isCurrent = chunk.generation === list.generation;
-  const isSuspect = storage.states[i] === ReferenceState.suspect && state.version >= VERSIONS.v0_5_0;
+  const isSuspect = storage.states[i] === ReferenceState.suspect && state.version >= VERSIONS.v72;
   if (isSuspect && isCurrent && !hasPlaceInGroup(queue, chunk, i)) wake(state, queue, position);
   const now = storage.states[i];
   const isOffered = now === ReferenceState.ready || now === ReferenceState.paced || now === ReferenceState.reserved;

@@ -86,7 +86,7 @@ export class ModelCommands {
         consumer.last = Math.max(given, last);
         const hasEnded = consumer.state !== 'active' && consumer.state !== 'waiting';
         const isOvertaken = hasEnded && consumer.queue?.turn !== undefined && consumer.queue.turn !== consumer;
-        const how = isOvertaken && this.#queues.version >= VERSIONS.v0_7_0 ? Settlement.spared : Settlement.unseen;
+        const how = isOvertaken && this.#queues.version >= VERSIONS.v74 ? Settlement.spared : Settlement.unseen;
         if ([...consumer.held.keys()].some(number => number >= first && number <= given))
           this.#queues.returns.settle(consumer, how, first, given, NO_TERMS);
         return undefined;
@@ -160,14 +160,14 @@ export class ModelCommands {
     const areTurnsNew =
       groupConcurrency !== config.groupConcurrency || (fairTurns ?? false) !== (config.fairTurns ?? false);
     if (areTurnsNew) restartTurns(queue);
-    if (areTurnsNew && this.#queues.version >= VERSIONS.v0_5_0)
+    if (areTurnsNew && this.#queues.version >= VERSIONS.v72)
       for (const suspect of queue.suspects.toSorted((a, b) => a.place - b.place))
         if (!fitsBehindEarlier(queue, suspect)) wake(queue, suspect, this.#queues.counters);
     queue.ownRate = news.rate;
     useRate(queue);
     const { rate } = queue.config;
     const isRateNew = rate?.perSecond !== config.rate?.perSecond || rate?.burst !== config.rate?.burst;
-    if (rate !== undefined && isRateNew && this.#queues.version >= VERSIONS.v0_4_0)
+    if (rate !== undefined && isRateNew && this.#queues.version >= VERSIONS.v71)
       queue.nextMs = Math.min(queue.nextMs, this.#queues.timeMs + rate.burst * (1_000 / rate.perSecond));
     if (news.groupRate !== config.groupRate) queue.pauses.clear();
     if (news.expiresMs !== config.expiresMs) queue.usedMs = this.#queues.timeMs;
@@ -175,8 +175,7 @@ export class ModelCommands {
     if (one?.header !== other?.header || (one?.window === undefined) !== (other?.window === undefined))
       forgetIds(queue);
     changeHistory(this.#queues, queue);
-    if (config.track && this.#queues.version >= VERSIONS.v0_7_0)
-      knowSince(queue, this.#queues.timeMs - config.track.ms);
+    if (config.track && this.#queues.version >= VERSIONS.v74) knowSince(queue, this.#queues.timeMs - config.track.ms);
     changeTracking(queue, this.#queues.timeMs);
     changeCircuit(queue);
     changePermits(queue);

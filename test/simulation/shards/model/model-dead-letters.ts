@@ -77,7 +77,7 @@ export class ModelDeadLetters {
     const { version, timeMs } = this.#shard;
     const earnedMs = Math.max(this.#movedMs.get(queue) ?? -MOVING_MS, timeMs - MOVING_MS) + EACH_MS;
     const isFull = this.#inRoom(queue).length >= this.#max;
-    if (version >= VERSIONS.v0_7_0) this.#movedMs.set(queue, isFull ? Math.min(earnedMs, timeMs) : timeMs);
+    if (version >= VERSIONS.v74) this.#movedMs.set(queue, isFull ? Math.min(earnedMs, timeMs) : timeMs);
   }
 
   areMoving(id: QueueId): boolean {

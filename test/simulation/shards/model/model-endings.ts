@@ -134,7 +134,7 @@ export class ModelEndings {
     for (const queue of this.#queues.all.values()) {
       if (queue.config.length?.overflow !== 'drop-head' || this.#queues.returns.holdsBack(queue)) continue;
       while (isOver(queue, -queue.surplus.messages, -queue.surplus.bytes) && !this.#mustKeepSurplus(queue)) {
-        const isByAge = this.#queues.version >= VERSIONS.v0_5_0;
+        const isByAge = this.#queues.version >= VERSIONS.v72;
         const waiting = [...queue.ready, ...queue.suspects].sort(
           (a, b) => b.priority - a.priority || a.place - b.place,
         );

@@ -32,7 +32,7 @@ export function usePermit({ permits }: ModelQueue): void {
 /** A client asks with `get` or a drain, and may ask again soon. */
 export function keepPermit({ permits }: ModelQueue, timeMs: number, version: number): void {
   if (permits === undefined) return;
-  if (version < VERSIONS.v0_4_0) permits.keptUntilMs = timeMs + EARLIER_PERMIT_KEPT_MS;
+  if (version < VERSIONS.v71) permits.keptUntilMs = timeMs + EARLIER_PERMIT_KEPT_MS;
   else if (permits.left === 0) Object.assign(permits, { missedMs: timeMs, keptUntilMs: timeMs + PERMIT_KEPT_MS });
 }
 

@@ -103,7 +103,7 @@ export class ModelPublishes {
 
   /** A limit of bytes counts only bodies. */
   #uncounted({ config }: ModelQueue, headBytes: number): number {
-    return config.length?.maxBytes !== undefined && this.#queues.version >= VERSIONS.v0_5_0 ? headBytes : 0;
+    return config.length?.maxBytes !== undefined && this.#queues.version >= VERSIONS.v72 ? headBytes : 0;
   }
 
   /** Whether one of the queues has had the message; whatever is over leaves first. */
@@ -114,7 +114,7 @@ export class ModelPublishes {
   /** Whether one of the queues is neither here nor known to be deleted, so that no queue takes the message. */
   hasUnknown(queues: readonly QueueId[]): boolean {
     const { version, tombstones } = this.#queues;
-    return version >= VERSIONS.v0_5_0 && queues.some(id => !named(this.#queues, id) && !tombstones.has(id));
+    return version >= VERSIONS.v72 && queues.some(id => !named(this.#queues, id) && !tombstones.has(id));
   }
 
   #targetsOf(queues: readonly QueueId[]): ModelQueue[] {
@@ -179,7 +179,7 @@ export class ModelPublishes {
     const targets = named.filter(queue => !duplicates.includes(queue));
     const isWhole =
       letter !== undefined || about.isWhole || (producerSequence !== undefined && isLasting(producerSequence));
-    for (const queue of this.#queues.version >= VERSIONS.v0_8_0 ? targets : [])
+    for (const queue of this.#queues.version >= VERSIONS.v75 ? targets : [])
       if (this.isCrowded([queue.id], bytesOf(pieces), about)) queue.totals.refused++;
     if (isWhole && targets.some(queue => this.#refuses(queue, bytesOf(pieces), about))) return REFUSED;
     for (const queue of duplicates) {
@@ -198,7 +198,7 @@ export class ModelPublishes {
     if (!isReplayed) this.#remember(session, takers, pieces, upload !== undefined);
     const shares = takers.length + givers.length;
     for (const queue of [...takers, ...givers]) {
-      const isRestored = again?.isAboveLimit === true && this.#queues.version >= VERSIONS.v0_4_0;
+      const isRestored = again?.isAboveLimit === true && this.#queues.version >= VERSIONS.v71;
       const askedMs = this.#queues.dayTimes.dueMs(notBeforeIn.get(queue.id)!);
       const waitMs = about.isDeferred && takers.includes(queue) && !isStream(queue) ? askedMs - this.#queues.timeMs : 0;
       const queueTtlMs = (isRestored ? undefined : queue.config.messageTtlMs) ?? Number.POSITIVE_INFINITY;
@@ -290,7 +290,7 @@ export class ModelPublishes {
   /** A stream keeps the time of a message from a backup, as far as its order allows. */
   #restoredMs(queue: ModelQueue, publishedMs: number): number {
     const { timeMs, version, dayTimes } = this.#queues;
-    if (!isStream(queue) || publishedMs === 0 || version < VERSIONS.v1_0_0) return timeMs;
+    if (!isStream(queue) || publishedMs === 0 || version < VERSIONS.v76) return timeMs;
     queue.totals.restoredMs = Math.floor(timeMs);
     return Math.min(timeMs, Math.max(queue.ready.at(-1)?.cameMs ?? 0, dayTimes.adopt({ touch() {} }, publishedMs)));
   }
@@ -301,7 +301,7 @@ export class ModelPublishes {
     if (permits === undefined || config.length?.overflow !== 'drop-head' || isStream(queue)) return;
     const isWanted =
       ready.length + delayed.filter(({ deferral }) => !deferral).length + suspects.length <= withRoom(queue).length;
-    if (isWanted && isOver(queue, 0, 0) && this.#queues.version >= VERSIONS.v0_4_0) queue.surplus = surplusOf(queue);
+    if (isWanted && isOver(queue, 0, 0) && this.#queues.version >= VERSIONS.v71) queue.surplus = surplusOf(queue);
   }
 
   /** A message does not expire while its consumer has room for it and waits for credit. */
@@ -318,7 +318,7 @@ export class ModelPublishes {
       messages > waiting.length && bytes > waiting.reduce((all, one) => all + one.bytes - (one.uncounted ?? 0), 0);
     if (sum(roomOf) <= waiting.length) return ttlMs;
     if (!hasCredit) return CREDIT_WAIT_MS;
-    const needsPermit = queue.permits !== undefined && this.#queues.version >= VERSIONS.v0_4_0;
+    const needsPermit = queue.permits !== undefined && this.#queues.version >= VERSIONS.v71;
     return needsPermit ? Math.max(ttlMs, PERMIT_WAIT_MS) : ttlMs;
   }
 

@@ -233,12 +233,12 @@ export class ModelQueues {
     const isGone = [Settlement.settle, Settlement.taken, Settlement.moved, Settlement.neutral].some(
       one => one === told,
     );
-    const failure = isGone && this.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
+    const failure = isGone && this.version >= VERSIONS.v72 ? terms.attempt : undefined;
     const judged = judge(consumer, message, failure ? Settlement.failed : told, isLast && !isGone, isGone, this.timeMs);
     const how = isGone ? told : judged;
     message.hasProgressed = false;
     message.wasLost ||= how === Settlement.lost || how === Settlement.ended;
-    const isSkipped = told === Settlement.neutral && !failure && message.isCancelled && this.version >= VERSIONS.v0_7_0;
+    const isSkipped = told === Settlement.neutral && !failure && message.isCancelled && this.version >= VERSIONS.v74;
     const isDone = isGone && !isSkipped;
     const departure = isDone ? 'settled' : 'discarded';
     const isReturned = !isDone && how !== Settlement.discard;

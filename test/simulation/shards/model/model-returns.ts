@@ -48,7 +48,7 @@ export class ModelReturns {
 
   /** Whether messages that no client has seen are still on their way back to the queue, which then delivers nothing. */
   holdsBack(queue: ModelQueue): boolean {
-    if (this.#queues.version < VERSIONS.v0_7_0 || queue.config.messageTtlMs === 0) return false;
+    if (this.#queues.version < VERSIONS.v74 || queue.config.messageTtlMs === 0) return false;
     return this.#works.some(
       one => one.kind === 'settle' && one.how === Settlement.unseen && one.consumer.queue === queue,
     );
@@ -110,7 +110,7 @@ export class ModelReturns {
 
   #close(consumer: ModelConsumer): boolean {
     const ended = this.#queues.version >= VERSIONS.delayedMessages ? Settlement.lost : Settlement.return;
-    const isNodeLost = consumer.session.isEnded && this.#queues.version >= VERSIONS.v0_8_0;
+    const isNodeLost = consumer.session.isEnded && this.#queues.version >= VERSIONS.v75;
     const how = consumer.state === 'taker' || isNodeLost ? Settlement.spared : ended;
     const isDone = this.#end(consumer, { how }, 1, consumer.last, NO_TERMS);
     if (isDone) this.#queues.forget(consumer);

@@ -30,7 +30,7 @@ export class ModelTombstones {
     const pruned = this.#removed.slice(0, kept === -1 ? this.#removed.length : kept);
     this.#removed = this.#removed.slice(pruned.length);
     this.#retired.push(...pruned);
-    const keptMax = version >= VERSIONS.v0_5_0 ? RETIRED_QUEUES_MAX : 0;
+    const keptMax = version >= VERSIONS.v72 ? RETIRED_QUEUES_MAX : 0;
     for (const { topologyIndex } of this.#retired.splice(0, this.#retired.length - keptMax))
       this.#forgottenThrough = Math.max(this.#forgottenThrough, topologyIndex);
   }

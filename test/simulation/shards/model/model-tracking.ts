@@ -77,7 +77,7 @@ export function endTracked(
   const isDone =
     how === 'done' || how === 'delivered' || ((how === 'cancelled' || how === 'replaced') && consumer !== undefined);
   tracking!.ends.set(id, {
-    hadResult: how === 'done' && version >= VERSIONS.v0_8_0 && results?.ready.some(result => result.id === id) === true,
+    hadResult: how === 'done' && version >= VERSIONS.v75 && results?.ready.some(result => result.id === id) === true,
     state: how,
     atMs,
     attempts: message.attempts - message.pardons + (consumer === undefined ? 0 : 1),

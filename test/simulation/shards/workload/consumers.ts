@@ -73,7 +73,7 @@ class Consumer {
         this.#asked.closed.add(subscription.keyOf(0).slice(0, -1));
         const leavesOften = this.#workload.swarm.leaves !== undefined;
         const isOrderly = this.#withdraw(subscription) && (leavesOften || subscription.id % 4 === 0);
-        if (isOrderly && this.#workload.cluster.version >= VERSIONS.v0_7_0) subscription.end();
+        if (isOrderly && this.#workload.cluster.version >= VERSIONS.v74) subscription.end();
         subscription.close();
       });
     }
@@ -164,8 +164,7 @@ class Consumer {
 
   #maybeBar(subscription: Subscription): void {
     const { swarm, cluster } = this.#workload;
-    if (swarm.poisonLimit === undefined || cluster.version < VERSIONS.v0_6_0 || this.#random.next() >= BARRED_RATE)
-      return;
+    if (swarm.poisonLimit === undefined || cluster.version < VERSIONS.v73 || this.#random.next() >= BARRED_RATE) return;
     subscription.setBarred(true);
     this.#workload.cluster.world.after(this.#random.next() * BARRED_MS_MAX, () => {
       if (this.#subscription === subscription) subscription.connection.node.enter(() => subscription.setBarred(false));

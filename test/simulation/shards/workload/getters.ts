@@ -104,7 +104,7 @@ class Getter {
   /** Chooses a place in the queue that an operator has seen; a consumer may have the message by now. */
   #choose({ id }: QueueRecord): number | undefined {
     const { cluster, auditor } = this.#workload;
-    if (cluster.version < VERSIONS.v0_7_0) return undefined;
+    if (cluster.version < VERSIONS.v74) return undefined;
     const queue = auditor.model(this.#workload.homeOf(id))?.queues.get(id);
     const messages = queue === undefined ? [] : [...queue.ready, ...queue.delayed, ...queue.suspects];
     return messages.length === 0 ? undefined : messages[this.#random.integer(0, messages.length - 1)]!.place;

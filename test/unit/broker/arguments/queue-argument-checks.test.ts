@@ -124,7 +124,7 @@ describe('the arguments of a new queue', () => {
         text: expect.stringContaining('finish-upgrade'),
       });
       expect(checkQueueArguments(q, given, VERSIONS.newerArguments)).toBeUndefined();
-      expect(checkQueueArguments(q, table({ [name]: text('3') }), VERSIONS.v0_4_0)?.code).toBe('invalid');
+      expect(checkQueueArguments(q, table({ [name]: text('3') }), VERSIONS.v71)?.code).toBe('invalid');
     },
   );
 
@@ -132,13 +132,13 @@ describe('the arguments of a new queue', () => {
     const timeout = (value: FieldValue) => table({ 'x-consumer-timeout': value });
     expect(checkQueueArguments(q, timeout(int(0)))).toBeUndefined();
     expect(checkQueueArguments(q, timeout(int(1)), VERSIONS.liveSettings - 1)?.code).toBe('not-implemented');
-    expect(checkQueueArguments(q, timeout(int(-1)), VERSIONS.v0_4_0)).toMatchObject({
+    expect(checkQueueArguments(q, timeout(int(-1)), VERSIONS.v71)).toMatchObject({
       text: "invalid arg 'x-consumer-timeout' for queue 'q' in vhost '/': {value_negative,-1}",
     });
   });
 
   it('are refused by name beside nodes of 0.4.0 when they would have no effect', () => {
-    expect(checkQueueArguments(q, table({ 'x-unheard-of': int(1) }), VERSIONS.v0_4_0)).toEqual({
+    expect(checkQueueArguments(q, table({ 'x-unheard-of': int(1) }), VERSIONS.v71)).toEqual({
       code: 'not-implemented',
       text: "argument 'x-unheard-of' for queue 'q' in vhost '/' is not supported",
     });
@@ -172,7 +172,7 @@ describe('the arguments of a queue that is declared again', () => {
     const current = table({ 'x-queue-type': text(type) });
     const received = new Map(current).set(name, int(5));
     expect(checkQueueArgumentsEquivalent(q, received, current)).toBeUndefined();
-    expect(checkQueueArgumentsEquivalent(q, received, current, VERSIONS.v0_4_0)).toMatchObject({ argument: name });
+    expect(checkQueueArgumentsEquivalent(q, received, current, VERSIONS.v71)).toMatchObject({ argument: name });
   });
 
   it('are told apart in the words of RabbitMQ', () => {

@@ -84,7 +84,7 @@ describe('the table of arguments', () => {
   };
 
   it('has no argument that sends a format after 15 to nodes of releases before 0.4.0', () => {
-    const version = VERSIONS.v0_4_0 - 1;
+    const version = VERSIONS.v71 - 1;
     const parameters = new Parameters({ beforeParameterChange: () => {}, beforePolicyChange: () => {} });
     const during = new QueueSettings(parameters, () => version);
     const accepted = OF_KINDS.filter(({ since, policy }) => Math.min(since, policy?.since ?? since) <= version);

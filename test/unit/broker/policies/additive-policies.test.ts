@@ -80,13 +80,13 @@ it('definitions have a section for additive policies, which RabbitMQ ignores', a
 });
 
 it('a parameter of an earlier version in their component changes no queue before the upgrade', () => {
-  const log = formedCluster(3, VERSIONS.v0_4_0 - 1);
+  const log = formedCluster(3, VERSIONS.v71 - 1);
   log.run(declareQueue({ ...queueNamed('jobs'), preferredShard: undefined }));
   log.run(changeParameter(policySet('valid', { 'message-ttl': 5 }, ADDITIVE)));
   log.run(changeParameter(policySet('invalid', { expires: null }, ADDITIVE)));
   const configOf = ({ settings: all, topology } = log.machine) => all.of(topology.queue('/', 'jobs')!);
   expect([configOf().messageTtlMs, configOf().revision]).toEqual([undefined, undefined]);
-  expect(log.apply({ id: undefined, command: raiseVersion(VERSIONS.v0_4_0) }).policiesChanged).toBe(true);
+  expect(log.apply({ id: undefined, command: raiseVersion(VERSIONS.v71) }).policiesChanged).toBe(true);
   expect(configOf()).toMatchObject({ messageTtlMs: 5, expiresMs: undefined, revision: 1 });
   expect(configOf(restoredFrom(log.machine))).toEqual(configOf());
 });

@@ -28,7 +28,7 @@ it('says of what an earlier release refuses that the end of the upgrade brings i
   });
   expect(explainQueueRefusal(limit, queue('x-max-length'), NEWEST_VERSION)).toBe(limit);
   const unknown = refusedArgument('x-odd');
-  expect(explainQueueRefusal(unknown, queue('x-odd'), VERSIONS.v0_4_0)).toMatchObject({
+  expect(explainQueueRefusal(unknown, queue('x-odd'), VERSIONS.v71)).toMatchObject({
     text: expect.stringContaining(UNTIL),
   });
 });

@@ -40,7 +40,7 @@ describe('a new vhost', () => {
     const { topology } = emptyTopology();
     declareQueueIn(topology, 'q');
     const request = binding('amq.rabbitmq.log', 'q');
-    expect(topology.bind(request, VERSIONS.v0_5_0 - 1)).toEqual(refusal({ code: 'no-exchange' }));
+    expect(topology.bind(request, VERSIONS.v72 - 1)).toEqual(refusal({ code: 'no-exchange' }));
     expect(topology.bind({ ...request, vhost: 'none' })).toEqual(refusal({ code: 'no-vhost' }));
     expect([topology.bind(request), topology.bind(request)]).toEqual([done, done]);
     expect(topology.exchanges('/').slice(7)).toMatchObject([{ name: request.source, type: 'topic', internal: true }]);

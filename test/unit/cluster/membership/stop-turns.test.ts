@@ -10,7 +10,7 @@ function cluster(count: number, delay: () => Promise<unknown> = async () => {}) 
   const clock = new ManualClock();
   const members = Array.from({ length: count }, (_, i) => ({ id: nodeId(i + 1), name: `node-${i + 1}` }));
   const handlers = new Map<number, (argument: never) => unknown>();
-  const versions = new Map<number, number>(members.map(({ id }) => [id, VERSIONS.v0_4_0]));
+  const versions = new Map<number, number>(members.map(({ id }) => [id, VERSIONS.v71]));
   const silent = new Set<number>();
   const nodes = members.map(
     ({ id }) =>

@@ -164,7 +164,7 @@ it('turns to other shards while the one with most has no leader', () => {
 
 it('drops nothing in a shard that can still go back to a release without that command', () => {
   const driver = new ShardDriver();
-  driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_6_0));
+  driver.machine = new ShardMachine(new ShardState(VERSIONS.v73));
   const jobs = new FinishedJobs(driver, queueId(1), 200);
   const { node, run } = nodeWith([driver]);
   node.recordBudget = 0;

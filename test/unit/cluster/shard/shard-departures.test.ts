@@ -57,7 +57,7 @@ it.each([false, true])(
   'messages in a partition that group 0 has ended stay, unless the shard was recovered: %s',
   async isRecovered => {
     const shard = new ShardDriver();
-    shard.run(ALICE, out => writeCommand(out, { kind: 'require-version', version: VERSIONS.v0_5_0 }));
+    shard.run(ALICE, out => writeCommand(out, { kind: 'require-version', version: VERSIONS.v72 }));
     shard.run(ALICE, declare(), enqueue('a'));
     const senders = [{ node: ALICE, incarnation: incarnation(1), through: shard.sender(ALICE).nextSequence - 1 }];
     shard.lead(out => writeCommand(out, { kind: 'divide', queue: QUEUE, to: groupId(2), senders }));

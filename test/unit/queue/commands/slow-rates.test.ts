@@ -48,7 +48,7 @@ it.each(['rate-limit', 'group-rate-limit'])('nothing sets a slow %s before the u
       await put('job-settings', definition),
     ];
   };
-  expect(await accepted(VERSIONS.v1_0_0, 0.01)).toEqual([true, true, true, true]);
-  expect(await accepted(VERSIONS.v1_0_0, 0.009)).toEqual([false, false, false, false]);
+  expect(await accepted(VERSIONS.v76, 0.01)).toEqual([true, true, true, true]);
+  expect(await accepted(VERSIONS.v76, 0.009)).toEqual([false, false, false, false]);
   expect(await accepted(VERSIONS.v1_1_0, 0.009)).toEqual([true, true, true, true]);
 });

@@ -19,9 +19,9 @@ const CONFIG = {
 };
 
 it.each([
-  [VERSIONS.v0_4_0, 0, true],
-  [VERSIONS.v0_5_0, 0, false],
-  [VERSIONS.v0_5_0, DEAD_LETTER_STUCK_MS, true],
+  [VERSIONS.v71, 0, true],
+  [VERSIONS.v72, 0, false],
+  [VERSIONS.v72, DEAD_LETTER_STUCK_MS, true],
 ])(
   'at version %i, a dead letter of the largest size that has waited %i ms fills the box: %s',
   (version, timeMs, isFull) => {

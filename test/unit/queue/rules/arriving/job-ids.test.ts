@@ -35,7 +35,7 @@ const send =
   };
 
 /** A job queue with one job. Its machine is restored from a checkpoint after each step. */
-function jobQueue(version: number = VERSIONS.v0_8_0) {
+function jobQueue(version: number = VERSIONS.v75) {
   const driver = new ShardDriver();
   driver.machine = new ShardMachine(new ShardState(version));
   const run = (...writes: Write[]) => {
@@ -53,7 +53,7 @@ it.each([
   ['a dead letter', Way.sentBack, '', Settlement.discard],
   ['a moved job', Way.carried, SHOVEL_TAG, Settlement.settle],
 ] as const)('stores %s only when all nodes are upgraded', (_, ways, tag, how) => {
-  const counts = [VERSIONS.v0_7_0, VERSIONS.v0_8_0].map(version => {
+  const counts = [VERSIONS.v74, VERSIONS.v75].map(version => {
     const { run, stored } = jobQueue(version);
     run(consume(1, { tag }));
     expect(run(settle(how, 1, 1, 1), send(ways))).toBeUndefined();
@@ -109,7 +109,7 @@ it('drops a keyed job exactly while its twin waits or runs, whatever the window 
 });
 
 it.each([
-  [VERSIONS.v1_0_0, 2],
+  [VERSIONS.v76, 2],
   [VERSIONS.v1_1_0, 1],
 ])('has, in version %i, %i ids in its window after a keyed job', (version, ids) => {
   const { driver, run } = jobQueue(version);

@@ -18,7 +18,7 @@ import {
   type Write,
 } from '../../../../harness/queue/shard-driver.ts';
 
-const BEFORE = VERSIONS.v0_4_0 - 1;
+const BEFORE = VERSIONS.v71 - 1;
 const lose: Write = out => writeCommand(out, { kind: 'close', consumer: consumerId(1) });
 
 /** Returns deliveries for a minute. Without a reason, there was no call. */
@@ -30,7 +30,7 @@ const giveBack =
       attempt: reason === undefined ? undefined : { worker: 'w', reason },
     });
 
-function driverOf(version: number = VERSIONS.v0_4_0): ShardDriver {
+function driverOf(version: number = VERSIONS.v71): ShardDriver {
   const driver = new ShardDriver();
   driver.machine = new ShardMachine(new ShardState(version));
   return driver;
@@ -80,11 +80,11 @@ it.each([
 });
 
 it.each([
-  [SHARED_WEBHOOK_TAG, undefined, VERSIONS.v0_5_0, 1],
-  [WEBHOOK_TAG, undefined, VERSIONS.v0_5_0, 1],
-  [SHARED_WEBHOOK_TAG, '429 Too Many Requests', VERSIONS.v0_5_0, 0],
-  ['worker', undefined, VERSIONS.v0_5_0, 0],
-  [SHARED_WEBHOOK_TAG, undefined, VERSIONS.v0_4_0, 0],
+  [SHARED_WEBHOOK_TAG, undefined, VERSIONS.v72, 1],
+  [WEBHOOK_TAG, undefined, VERSIONS.v72, 1],
+  [SHARED_WEBHOOK_TAG, '429 Too Many Requests', VERSIONS.v72, 0],
+  ['worker', undefined, VERSIONS.v72, 0],
+  [SHARED_WEBHOOK_TAG, undefined, VERSIONS.v71, 0],
 ])(
   '%s returns a message with the reason %s in version %i, and with it %i permits',
   (tag, reason, version, returned) => {
@@ -110,7 +110,7 @@ it('a webhook learns the position of a message, which is the same for each deliv
 });
 
 it.each([
-  [VERSIONS.v0_4_0, '404 Not Found: order #'],
+  [VERSIONS.v71, '404 Not Found: order #'],
   [BEFORE, '# Not Found: order #'],
 ])('with version %i, a message that is kept has the reason %s', (version, reason) => {
   const driver = driverOf(version);

@@ -252,7 +252,7 @@ it('recognises the releases of connected workers when the cluster reaches the ve
   expect(driver.bodies(before)).toEqual([]);
   driver.restore();
   expect(driver.machine.browser.releasesOf(QUEUE)).toContainEqual(expect.objectContaining({ release: '', workers: 1 }));
-  const after = driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v0_4_0 }));
+  const after = driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v71 }));
   expect(driver.bodies(after)).toEqual(['new']);
   expect(driver.machine.browser.releasesOf(QUEUE)).toMatchObject([{ release: '43', share: 100 }]);
 });
@@ -274,7 +274,7 @@ it.each([
   ['an outage', { circuitBreaker: 2 }, '1.1', Settlement.failed],
   ['a rate and no old worker', { rate: { perSecond: 0.01, burst: 1 } }, '1.2', Settlement.settle],
 ])('does not search all consumers for each of 200 canaries, with %s', (_, config, last, how) => {
-  const state = new ShardState(VERSIONS.v0_4_0);
+  const state = new ShardState(VERSIONS.v71);
   const driver = new ShardDriver();
   driver.machine = new ShardMachine(state);
   const worker = (id: number, release = '1.2') => consume(id, { prefetch: 1, worker: `shop@${release}` });

@@ -354,7 +354,7 @@ it.each([1, 2, 3, 4])('gives probes to consumer %d of four, too, while the other
 
 it('continues with a circuit that release 0.5.0 has opened', () => {
   const driver = new ShardDriver();
-  driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_5_0));
+  driver.machine = new ShardMachine(new ShardState(VERSIONS.v72));
   driver.run(
     ALICE,
     declare(QUEUE, { circuitBreaker: 2, deliveryLimit: 1 }),
@@ -363,7 +363,7 @@ it('continues with a circuit that release 0.5.0 has opened', () => {
   );
   const marks = ({ deliveries }: ShardEffects): boolean[] => deliveries.deliveryCounts.map(isProbeIn);
   expect(marks(driver.run(ALICE, settle(Settlement.failed, 1, 1, 2)))).toEqual([false]);
-  expect(marks(driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v0_6_0 })))).toEqual([]);
+  expect(marks(driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v73 })))).toEqual([]);
   driver.restore();
   driver.run(ALICE, settle(Settlement.failed, 1, 3, 3));
   driver.waitedMs += 5 * SECOND;

@@ -143,7 +143,7 @@ it.each([
 ])('keeps the suspects of release 0.5.0 in an upgrade, with a limit of %d', (deliveryLimit, atOnce, afterwards) => {
   for (const isRestored of [false, true]) {
     const driver = new ShardDriver();
-    driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_5_0));
+    driver.machine = new ShardMachine(new ShardState(VERSIONS.v72));
     driver.run(ALICE, declare(QUEUE, { deliveryLimit }), enqueue('a'), enqueue('b'));
     for (const consumer of [1, 2]) {
       driver.run(ALICE, consume(consumer));
@@ -151,7 +151,7 @@ it.each([
     }
     expect(driver.bodies(driver.run(ALICE, consume(3), enqueue('d')))).toEqual(['a']);
     if (isRestored) driver.restore();
-    const upgraded = driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v0_6_0 }));
+    const upgraded = driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v73 }));
     expect(driver.bodies(upgraded)).toEqual(atOnce);
     expect(after(driver, 120_000)).toEqual([]);
     const settled = [1, 2].flatMap(() => {
@@ -167,7 +167,7 @@ it.each([
 it('releases the holders of suspects in an upgrade in the same order after a checkpoint', () => {
   const upgraded = (isRestored: boolean): string[] => {
     const driver = new ShardDriver();
-    driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_4_0));
+    driver.machine = new ShardMachine(new ShardState(VERSIONS.v71));
     for (const id of [8, 7]) {
       const queue = queueId(id);
       driver.run(ALICE, declare(queue, { deliveryLimit: 20 }), enqueue('suspect', queue));
@@ -178,7 +178,7 @@ it('releases the holders of suspects in an upgrade in the same order after a che
       expect(driver.bodies(driver.run(ALICE, consume(id, { queue }), enqueue(`${id}`, queue)))).toEqual(['suspect']);
     }
     if (isRestored) driver.restore();
-    return driver.bodies(driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v0_5_0 })));
+    return driver.bodies(driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v72 })));
   };
   expect(upgraded(false)).toEqual(upgraded(true));
   expect(upgraded(false)).toEqual(['7', '8']);

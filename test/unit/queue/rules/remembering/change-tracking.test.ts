@@ -39,7 +39,7 @@ it.each([
   const DAY_MS = WEEK_MS / 7;
   const days = (count: number, revision: number) => settings({ ...RECORDS.track, ms: count * DAY_MS }, revision);
   const driver = new ShardDriver();
-  driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_6_0));
+  driver.machine = new ShardMachine(new ShardState(VERSIONS.v73));
   const jobs = new FinishedJobs(driver, QUEUE, 100, days(first, 0));
   const after = (ms: number): string[] => {
     driver.waitedMs += ms;
@@ -49,7 +49,7 @@ it.each([
   after(60_000);
   driver.lead(declare(QUEUE, days(second, 1)));
   after(0.5 * DAY_MS);
-  driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v0_7_0 }));
+  driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v74 }));
   if (last !== second) driver.lead(declare(QUEUE, days(last, 2)));
   expect([after(2.4 * DAY_MS), after(0.2 * DAY_MS)]).toEqual([['state', 'result'], []]);
 });

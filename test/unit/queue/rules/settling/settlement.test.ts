@@ -144,7 +144,7 @@ describe('a delivery that has reached no client', () => {
   const grant: Write = out => writeCommand(out, { kind: 'grant', ...credit(10) });
 
   /** Consumer 1 has three of four messages, consumer 2 waits for its turn, and an entry settles one message. */
-  function withSuccessor(version: number = VERSIONS.v0_7_0): ShardDriver {
+  function withSuccessor(version: number = VERSIONS.v74): ShardDriver {
     const shares = { ...STEP_SHARES, settlements: 1 };
     const driver = new ShardDriver(shares);
     driver.machine = new ShardMachine(new ShardState(version), shares);
@@ -154,9 +154,9 @@ describe('a delivery that has reached no client', () => {
   }
 
   it.each([
-    { taker: 'its consumer', next: grant, version: VERSIONS.v0_7_0, order: '1234' },
-    { taker: 'the next active consumer', next: cancel, version: VERSIONS.v0_7_0, order: '1234' },
-    { taker: 'its consumer', next: grant, version: VERSIONS.v0_6_0, order: '1423' },
+    { taker: 'its consumer', next: grant, version: VERSIONS.v74, order: '1234' },
+    { taker: 'the next active consumer', next: cancel, version: VERSIONS.v74, order: '1234' },
+    { taker: 'its consumer', next: grant, version: VERSIONS.v73, order: '1423' },
   ])('reaches $taker in the order $order in version $version if its return takes several entries', one => {
     const driver = withSuccessor(one.version);
     const bodies = driver.bodies(driver.run(ALICE, withdraw(1, 3), one.next));
@@ -197,8 +197,8 @@ describe('a delivery that has reached no client', () => {
   });
 
   it.each([
-    { version: VERSIONS.v0_7_0, redelivered: true },
-    { version: VERSIONS.v0_6_0, redelivered: false },
+    { version: VERSIONS.v74, redelivered: true },
+    { version: VERSIONS.v73, redelivered: false },
   ])('has redelivered $redelivered in version $version if the next active consumer has begun', one => {
     const driver = withSuccessor(one.version);
     expect(driver.bodies(driver.run(ALICE, cancel))).toEqual(['4']);

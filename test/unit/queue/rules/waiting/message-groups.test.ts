@@ -188,8 +188,8 @@ describe('rates', () => {
   });
 
   it.each([
-    [VERSIONS.v0_4_0, ['a3'], []],
-    [VERSIONS.v0_5_0, [], ['a3']],
+    [VERSIONS.v71, ['a3'], []],
+    [VERSIONS.v72, [], ['a3']],
   ])('count from the last delivery if an earlier one is reported late, since 0.5.0 (%i)', (version, early, due) => {
     const driver = new ShardDriver();
     driver.machine = new ShardMachine(new ShardState(version));
