@@ -27,10 +27,16 @@ export const whyNoPartitions = (all: FieldTable): string | undefined =>
   [...OF_WHOLE_QUEUES].find(([name]) => isEnabled(all, name))?.[1];
 
 /**
- * Whether a new queue with these arguments gets one partition, however many it asks for. The declaration is not refused, because programs for
- * builds before 0.3.0 make it. Their queues keep their partitions, in which each circuit breaker only sees the failures of its own partition.
+ * Whether a new queue with these arguments gets one partition, however many it asks for. Only imports and replayed logs create such a queue:
+ * a node refuses a client's declaration.
  */
 export const getsOnePartition = (all: FieldTable): boolean => isEnabled(all, BREAKER);
+
+/** Why a queue with these arguments cannot get the partitions that it asks for. */
+export const whyOnePartition = (all: FieldTable): string | undefined =>
+  getsOnePartition(all) && declaredPartitions(all) > 1
+    ? 'a queue with a circuit breaker has one partition, because the breaker must see all of its failures'
+    : undefined;
 
 function isEnabled(all: FieldTable, name: string): boolean {
   const field = all.get(name);

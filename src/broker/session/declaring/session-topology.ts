@@ -1,5 +1,7 @@
 import type { QueueId } from '../../../lib/ids.ts';
 import { failed } from '../../../lib/result.ts';
+import { invalidArgument } from '../../arguments/argument-checks.ts';
+import { PARTITIONS, whyOnePartition } from '../../arguments/partition-arguments.ts';
 import { ignoredDifferences } from '../../arguments/queue-argument-checks.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
 import { auditBindings, auditChanges, isTemporary, queueEntry } from '../../audit/change-notes.ts';
@@ -101,6 +103,11 @@ export class SessionTopology {
     const nameless = serverNamed ? checkServerNamed(request.arguments) : undefined;
     if (nameless) return failed(nameless);
     const name = serverNamed ? this.#deps.generateQueueName() : request.name;
+    const { vhost } = this.#options;
+    // The node refuses this, not the machine, whose logs have such declarations. A queue that exists can be declared again.
+    const undivided = whyOnePartition(request.arguments);
+    if (undivided !== undefined && topology.queue(vhost, name) === undefined)
+      return failed(invalidArgument({ kind: 'queue', vhost, name }, PARTITIONS, `"${undivided}"`));
     const declared = await this.declare({ ...request, name }, serverNamed);
     if (!declared.ok) return declared;
     const { queue, created } = declared.value;

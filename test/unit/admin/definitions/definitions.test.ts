@@ -56,6 +56,13 @@ const outcomes = (results: readonly ImportResult[]): Record<string, number> => {
   return counts;
 };
 
+it('imports a queue with partitions and a circuit breaker, as exports have it, and says that it has one partition', async () => {
+  const queues = [{ name: 'q', vhost: '/', arguments: { 'x-parts': 3, 'x-circuit-breaker': 5 } }];
+  expect(await imported({ queues })).toMatchObject([
+    { outcome: 'created', detail: expect.stringContaining('has one partition') },
+  ]);
+});
+
 const queue = (more: object = {}) => ({
   name: 'q',
   vhost: '/',

@@ -28,7 +28,7 @@ describe('the scope of an argument', () => {
   it.each(EFFECTIVE.map(({ name, queues }) => [name, queues as Scope] as const))(
     'says whether a queue with %s can have partitions: %s',
     (name, scope) => {
-      // A new queue with a circuit breaker gets one partition, whatever it asks for.
+      // The node refuses partitions with a circuit breaker, not the machine.
       const isWhole = ['order', 'pace', 'queue'].includes(scope) && name !== 'x-circuit-breaker';
       expect(whyNoPartitions(table({ [name]: int(2) })) !== undefined).toBe(isWhole);
     },

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Home } from '../../../../../src/broker/gateway/gateway.ts';
 import { SessionQueues } from '../../../../../src/broker/session/declaring/session-queues.ts';
-import { int, table } from '../../../../harness/broker/metadata.ts';
+import { declareQueueIn, int, table } from '../../../../harness/broker/metadata.ts';
 import { begin, Client, gateway } from '../../../../harness/broker/session-client.ts';
 
 /** A queue with three partitions, and the requests of a session whose home differs in some functions. */
@@ -57,4 +57,17 @@ it('waits for held publishes to any partition', async () => {
   );
   expect(await gateway.answer(queues.count(queue))).toMatchObject({ value: { messageCount: 5 } });
   expect(isHeld).toBe(false);
+});
+
+it('refuses a new queue with partitions and a circuit breaker, but not the declaration of one that exists', async () => {
+  begin();
+  const client = await Client.connect();
+  const withParts = (count: number) => ({ arguments: table({ 'x-parts': int(count), 'x-circuit-breaker': int(5) }) });
+  expect(await client.declare('new', withParts(3))).toMatchObject({
+    error: { code: 'invalid', text: expect.stringMatching(/^invalid arg 'x-parts' .* circuit breaker/) },
+  });
+  expect(gateway.topology.queue('/', 'new')).toBeUndefined();
+  expect(await client.declare('new', withParts(1))).toMatchObject({ ok: true });
+  declareQueueIn(gateway.topology, 'stored', { durable: true, ...withParts(3) });
+  expect(await client.declare('stored', withParts(3))).toMatchObject({ ok: true });
 });
