@@ -6,8 +6,10 @@ ARG BASE=node:26.15.1-bookworm-slim
 FROM $BASE AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
+COPY integrations/node integrations/node
 RUN npm ci --ignore-scripts --no-audit --no-fund
-COPY tsconfig.json tsconfig.build.json vite.config.ts ./
+COPY tsconfig.json tsconfig.build.json vite.config.ts LICENSE ./
+COPY bin bin
 COPY src src
 COPY web web
 RUN npm run build && npm prune --omit=dev --ignore-scripts --no-audit --no-fund
@@ -17,6 +19,7 @@ ENV NODE_ENV=production
 WORKDIR /opt/warren
 COPY --from=build /build/node_modules node_modules
 COPY --from=build /build/dist dist
+COPY --from=build /build/integrations/node integrations/node
 COPY package.json LICENSE ./
 COPY bin bin
 COPY proto proto

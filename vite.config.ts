@@ -1,4 +1,5 @@
 import { type BuildOptions, build, defineConfig, type Plugin, type Rolldown } from 'vite';
+import { tooOld } from './bin/too-old.js';
 
 /** Files that are started by their names. Each file of the build is two levels below the installation (`src/lib/installation.ts`). */
 const PROGRAMS = {
@@ -12,7 +13,7 @@ const LIBRARIES = { client: 'src/client/client.ts', testing: 'src/client/testing
 
 const bundleOf = (input: Record<string, string>, output: Rolldown.OutputOptions): BuildOptions => ({
   ssr: true,
-  target: 'node20',
+  target: 'node26',
   outDir: 'dist',
   // Messages of errors name functions.
   minify: false,
@@ -36,14 +37,17 @@ const wrappers: Plugin = {
   },
 };
 
-/** The libraries are CommonJS, because Jest and Node.js 20.15 cannot require an ES module. */
+const VERSION_CHECK = `{ const why = (${tooOld})(); if (why !== undefined) throw new Error(why); }`;
+
+/** The libraries are CommonJS, because Jest with its defaults cannot require an ES module. */
 const libraries: Plugin = {
   name: 'libraries',
   async writeBundle() {
     const names = { entryFileNames: 'commonjs/[name].cjs', chunkFileNames: 'commonjs/[name]-[hash].cjs' };
+    const intro = ({ isEntry }: Rolldown.RenderedChunk): string => (isEntry ? VERSION_CHECK : '');
     await build({
       configFile: false,
-      build: { ...bundleOf(LIBRARIES, { format: 'cjs', ...names }), emptyOutDir: false },
+      build: { ...bundleOf(LIBRARIES, { format: 'cjs', ...names, intro }), emptyOutDir: false },
       plugins: [wrappers],
       logLevel: 'warn',
     });

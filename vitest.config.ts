@@ -58,7 +58,7 @@ export default defineConfig({
     setupFiles: ['test/harness/overwritten-memory.ts', 'test/harness/property-defaults.ts'],
     // No test mocks a module, so Node.js loads them itself. Vite's module runner takes a quarter more CPU.
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    execArgv: [...SHORT_LIVED, '--import', new URL('scripts/typescript.mjs', import.meta.url).href],
+    execArgv: SHORT_LIVED,
     pool: 'forks',
     maxWorkers: availableParallelism(),
     reporters: [process.env.TEST_REPORTER ?? 'default', firstErrors, emptySelection],
@@ -72,7 +72,7 @@ export default defineConfig({
       }),
       project('protocols', PROTOCOLS),
       project('memory', MEMORY, { isAlone: true }),
-      // `npm run tool -- test-ci`
+      // `npm run test:ci`
       project('installation', INSTALLATION),
       project('simulation', ['test/simulation/**/*.test.ts'], { exclude: SLOW_SIMULATIONS }),
       project('slow-units', SLOW_UNITS),
@@ -83,7 +83,7 @@ export default defineConfig({
       project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS, waits: true }),
       project('work', [...WORK, ...FAKE_TIMERS], { isAlone: true }),
       project('releases', ['test/releases/**/*.test.ts'], { waits: true }),
-      // `npm run tool -- soak`
+      // `npm run soak`
       project('slow-simulation', SLOW_SIMULATIONS),
       project('slow-clusters', SLOW_CLUSTERS, { waits: true }),
       project('parts', IN_PARTS, { setupFiles: ['test/harness/three-parts.ts'] }),

@@ -7,7 +7,7 @@ import { processorSeconds } from '../test/harness/process/process-resources.ts';
 import { runClientLoad } from './peers/client-load.ts';
 
 /**
- * Measures `warren/client` with three nodes: `publishAll` and a consumer, with messages of 100 B. `BROKER_PROGRAM` names another build,
+ * Measures `warren-client` with three nodes: `publishAll` and a consumer, with messages of 100 B. `BROKER_PROGRAM` names another build,
  * whose client is used, too.
  *
  *   npm run bench -- own-client [--rounds 3 --seconds 5]

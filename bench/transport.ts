@@ -1,5 +1,4 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import { join } from 'node:path';
 import { SystemClock } from '../src/lib/clock.ts';
 import { SeededRandom } from '../src/lib/random.ts';
 import { GrpcTransport } from '../src/replication/transport/grpc-transport.ts';
@@ -208,7 +207,7 @@ class Driver {
 }
 
 async function drive(): Promise<void> {
-  const child = fork(join(import.meta.dirname, '../scripts/run.mjs'), ['../bench/transport', 'serve'], {
+  const child = fork(import.meta.filename, ['serve'], {
     stdio: 'inherit',
   });
   const port = await new Promise<number>(resolve => child.once('message', message => resolve(Number(message))));

@@ -1,21 +1,14 @@
 #!/usr/bin/env node
 // What an older Node.js cannot read must not be imported before it has been told so: this file is for all of them.
 import { existsSync } from 'node:fs';
-import zlib from 'node:zlib';
+import { tooOld } from './too-old.js';
 
 const program = new URL('../dist/cli/main.js', import.meta.url);
 
-/** Why the program cannot run, in one sentence. */
-function obstacle() {
-  if (typeof zlib.crc32 !== 'function') {
-    return `Node.js ${process.version} is too old for it; it needs 20.15 or later of 20, or 22.2 or later`;
-  }
-  if (!existsSync(program)) return 'it is not built yet; run npm install and npm run build in its directory';
-  return undefined;
-}
+const UNBUILT = 'it is not built yet; run npm install and npm run build in its directory';
 
-const found = obstacle();
-if (found === undefined) {
+const obstacle = tooOld() ?? (existsSync(program) ? undefined : UNBUILT);
+if (obstacle === undefined) {
   // The system gives process 1 of a container only the signals that it asks for, and loading the program takes a while.
   if (process.pid === 1) {
     for (const signal of ['SIGTERM', 'SIGINT']) {
@@ -26,6 +19,6 @@ if (found === undefined) {
   }
   await import(program.href);
 } else {
-  process.stderr.write(`warren: ${found}\n`);
+  process.stderr.write(`warren: ${obstacle}\n`);
   process.exitCode = 1;
 }

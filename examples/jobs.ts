@@ -1,5 +1,5 @@
 // Publishes a job to the cluster of `npm start`, and prints its result. The first attempt fails.
-import { connect } from 'warren/client';
+import { connect } from 'warren-client';
 
 const warren = await connect('127.0.0.1:7672');
 const mails = await warren.jobs<{ to: string }, string>('mails', { attempts: 5, retryAfterMs: 500 });

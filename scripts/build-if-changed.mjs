@@ -6,11 +6,14 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { tooOld } from '../bin/too-old.js';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const SOURCES = [
   'src',
   'web',
+  'bin/too-old.js',
+  'integrations/node/copy-build.ts',
   'package.json',
   'package-lock.json',
   'tsconfig.json',
@@ -27,7 +30,11 @@ function addTo(hash, path) {
   return hash;
 }
 
-if (existsSync(join(ROOT, 'node_modules/typescript'))) {
+const obstacle = tooOld();
+if (obstacle !== undefined) {
+  console.error(obstacle);
+  process.exitCode = 1;
+} else if (existsSync(join(ROOT, 'node_modules/typescript'))) {
   const sources = SOURCES.reduce(addTo, createHash('sha256')).digest('hex');
   if (!existsSync(BUILT_FROM) || readFileSync(BUILT_FROM, 'utf8') !== sources) {
     const shell = process.platform === 'win32';

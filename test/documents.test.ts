@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, normalize } from 'node:path';
 import { expect, it } from 'vitest';
@@ -112,17 +111,14 @@ it('source files that documents and comments name are there', () => {
   expect(missing).toEqual([]);
 });
 
-it('the scripts and tools that documents name exist', () => {
-  const tools = execFileSync(process.execPath, ['scripts/tool.mjs'], { cwd: root, encoding: 'utf8' }).match(
-    /^\S+(?= {2})/gm,
-  )!;
-  const known = new Set([
-    ...Object.keys(JSON.parse(read('package.json')).scripts),
-    ...tools.map(name => `tool -- ${name}`),
-  ]);
-  const named = documents.flatMap(({ path }) => read(path).match(/(?<=npm run )(tool -- )?[a-z][a-z:-]*/g) ?? []);
-  expect(named).toContain('tool -- soak');
-  expect(named.filter(name => !known.has(name))).toEqual([]);
+it('the scripts that documents name exist', () => {
+  const known = Object.keys(JSON.parse(read('package.json')).scripts);
+  const named = documents.flatMap(({ path }) => read(path).match(/(?<=npm run )[a-z][a-z:-]*/g) ?? []);
+  expect(named).toContain('soak');
+  expect(named.filter(name => !known.includes(name))).toEqual([]);
+  const started = documents.flatMap(({ path }) => read(path).match(/(?<=node )scripts\/[\w/.-]+\w/g) ?? []);
+  expect(started).toContain('scripts/packaging/release.ts');
+  expect(started.filter(path => !existsSync(join(root, path)))).toEqual([]);
 });
 
 it.each(['', ...folders])('src/%s has a README with a row for each of its rooms', folder => {

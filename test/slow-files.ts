@@ -1,7 +1,7 @@
 const inFolder = (folder: string, names: readonly string[]): string[] =>
   names.map(name => `test/${folder}/${name}.test.ts`);
 
-/** These files take about two seconds or more, also with few random runs. `npm test` leaves them to `npm run tool -- test-ci`. */
+/** These files take about two seconds or more, also with few random runs. `npm test` leaves them to `npm run test:ci`. */
 export const SLOW_UNITS = [
   ...inFolder('contract', ['grpc-transport', 'memory-transport', 'secured-transport']),
   ...inFolder('property', [
@@ -75,7 +75,7 @@ export const SLOW_UNITS = [
   ]),
 ];
 
-/** These files simulate minutes of features that quicker tests cover, too. `npm run tool -- test-ci` leaves them to the soak. */
+/** These files simulate minutes of features that quicker tests cover, too. `npm run test:ci` leaves them to the soak. */
 export const SLOW_SIMULATIONS = inFolder('simulation/nodes', [
   'failing-work',
   'growing',
@@ -96,7 +96,7 @@ export const SLOW_SIMULATIONS = inFolder('simulation/nodes', [
   'zones',
 ]);
 
-/** These files take half a minute or more with real nodes. `npm run tool -- test-ci` leaves them to the soak. */
+/** These files take half a minute or more with real nodes. `npm run test:ci` leaves them to the soak. */
 export const SLOW_CLUSTERS = inFolder('own-cluster', [
   'audit',
   'bridges',

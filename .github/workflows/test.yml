@@ -1,4 +1,4 @@
-# Runs the test command of README.md on the versions of Node.js in docs/reference/stability.md that Vitest supports.
+# Runs the tests that need only Node.js, git and curl.
 name: Test
 
 on:
@@ -11,19 +11,21 @@ permissions:
 
 jobs:
   test:
-    name: Node.js ${{ matrix.node }}
+    name: ${{ matrix.script }}
     runs-on: ubuntu-latest
     timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
-        node: [22, 24, 26]
+        script: [test, 'test:ci']
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v6
+          # The tests of upgrades build the previous release from the history.
+          fetch-depth: 0
+      - uses: actions/setup-node@v7
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
-      - run: npm ci && npm test
+      - run: npm ci && npm run ${{ matrix.script }}

@@ -2,7 +2,7 @@
 // PASSWORD=... node server.mjs
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
-import { connect } from 'warren/client';
+import { connect } from 'warren-client';
 
 const warren = await connect(['10.0.0.1', '10.0.0.2', '10.0.0.3'], { user: 'shop', password: process.env.PASSWORD });
 const reports = await warren.queue('reports', { track: '7D' });

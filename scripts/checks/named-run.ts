@@ -66,7 +66,7 @@ function rows(): string {
   const list = listOf(ROWS.map(row => [`${row.name}${names.includes(row.name) ? '' : ' *'}`, row.shows]));
   return `${list}
 
-npm run tool -- soak NAME [--full] runs a row; --describe tells more.
+npm run soak -- NAME [--full] runs a row; --describe tells more.
 npm run long -- NAME [OPTIONS] starts its program. Rows with * have only test files.`;
 }
 

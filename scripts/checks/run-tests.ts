@@ -1,12 +1,14 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 
 /**
- * `npm test` and `npm run tool -- test-ci`: the groups of each one after the other, and the steps of a group side by side. The first group that
+ * `npm test` and `npm run test:ci`: the groups of each one after the other, and the steps of a group side by side. The first group that
  * fails is the last one. The output ends with the first error of each failed test, and the time of each step.
+ *
+ * With further arguments, as in `npm test -- FILE`, it builds the program and passes them to Vitest.
  */
 interface Step {
   readonly name: string;
@@ -39,8 +41,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     groups: [
       [BUILD],
       [
-        { name: 'types of the oldest Node.js', command: 'tsc -p tsconfig.oldest.json --singleThreaded' },
-        { name: 'promises', command: 'npm run --silent tool -- lint-promises' },
+        { name: 'promises', command: 'npm run --silent lint:promises' },
         { name: 'simulation', command: 'vitest run --project simulation --project slow-units --project installation' },
       ],
       [
@@ -80,7 +81,16 @@ function run({ name, command }: Step): Promise<Ended> {
   });
 }
 
-const part = PARTS[process.argv[2] ?? 'quick']!;
+const [partName = 'quick', ...selection] = process.argv.slice(2);
+if (selection.length > 0) {
+  for (const words of [['scripts/build-if-changed.mjs'], ['node_modules/vitest/vitest.mjs', 'run', ...selection]]) {
+    const { status } = spawnSync(process.execPath, words, { stdio: 'inherit' });
+    if (status !== 0) process.exit(status ?? 1);
+  }
+  process.exit(0);
+}
+
+const part = PARTS[partName]!;
 const directory = mkdtempSync(join(tmpdir(), 'warren-failures-'));
 const failures = join(directory, 'failures.txt');
 writeFileSync(failures, '');

@@ -14,12 +14,12 @@ import { ROWS, SECTIONS } from '../../test/soak/table.ts';
 /**
  * Runs rows of the table in `test/soak`, and writes each result into the ledger:
  *
- *   npm run tool -- soak                       the rows that are due, each in the form that a release needs
- *   npm run tool -- soak --minutes 30          all rows in the order of `choose`, again and again; none starts after this time
- *   npm run tool -- soak kill chaos --seed 7   these rows
- *   npm run tool -- soak --due                 lists the rows that are due, and fails if there is one
- *   npm run tool -- soak --list                lists all rows in the order of `choose`
- *   npm run tool -- soak --describe [kill]     prints what all rows, or the named ones, show and need
+ *   npm run soak                          the rows that are due, each in the form that a release needs
+ *   npm run soak -- --minutes 30          all rows in the order of `choose`, again and again; none starts after this time
+ *   npm run soak -- kill chaos --seed 7   these rows
+ *   npm run soak -- --due                 lists the rows that are due, and fails if there is one
+ *   npm run soak -- --list                lists all rows in the order of `choose`
+ *   npm run soak -- --describe [kill]     prints what all rows, or the named ones, show and need
  *
  * `--minutes`, `--list` and names take the short forms. With `--full`, all commands take the full forms.
  */
@@ -51,7 +51,7 @@ const chosen = (form?: Form): Choice[] => choose(ROWS, readLedger(root), new Che
 const due = (): Choice[] => chosen(values.full ? 'full' : undefined).filter(({ isDue }) => isDue);
 
 const commandOf = ({ row, form, seed }: Line): string =>
-  `npm run tool -- soak ${row}${form === 'full' ? ' --full' : ''}${seed === '-' ? '' : ` --seed ${seed}`}`;
+  `npm run soak -- ${row}${form === 'full' ? ' --full' : ''}${seed === '-' ? '' : ` --seed ${seed}`}`;
 
 function description({ name, shows, needs, release }: Row): string {
   const needed = needs === undefined ? '' : `; needs ${wordsOf(needs).join(', ')}`;

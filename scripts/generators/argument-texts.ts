@@ -10,7 +10,7 @@ import { CONSUMER_ARGUMENTS } from '../../src/broker/arguments/consumer-argument
 import { QUEUE_ARGUMENTS } from '../../src/broker/arguments/queue-arguments.ts';
 
 /**
- * Texts that follow from the tables of arguments: the options of `warren/client`, and the tables in docs/reference/arguments.md.
+ * Texts that follow from the tables of arguments: the options of `warren-client`, and the tables in docs/reference/arguments.md.
  */
 
 const UNITS = { ms: { words: 'milliseconds', suffix: 'Ms' }, bytes: { words: 'bytes', suffix: 'Bytes' } } as const;
@@ -18,7 +18,7 @@ const UNITS = { ms: { words: 'milliseconds', suffix: 'Ms' }, bytes: { words: 'by
 /** The source of `src/gen/queue-options.ts`. */
 export function queueOptionsSource(): string {
   const options = QUEUE_ARGUMENTS.filter(isEffective).map(argument => ({ argument, option: optionOf(argument) }));
-  return `// Generated from src/broker/arguments/queue-arguments.ts by \`npm run tool -- generate\`.
+  return `// Generated from src/broker/arguments/queue-arguments.ts by \`npm run generate\`.
 
 /** The options of a queue that stand for its AMQP arguments. */
 export interface QueueArgumentOptions {

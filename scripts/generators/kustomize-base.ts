@@ -35,7 +35,7 @@ function baseFile(template: string): string {
   const text = textOf(objects)
     .replace(/image: warren:.*/g, 'image: warren')
     .replace(/^.*POD_TEMPLATE.*\n/m, '');
-  return `# Generated from ${CHART} by npm run tool -- manifests.\n${text}\n`;
+  return `# Generated from ${CHART} by node scripts/generators/make-manifests.ts.\n${text}\n`;
 }
 
 /** The file is applied without kustomize. Its objects have the names that were released. It uses TLS if `deploy/k8s/tls` has made the secret. */
@@ -49,7 +49,7 @@ function backupFile(): string {
     .replace('warren-tls }', 'warren-tls, optional: true }');
   return [
     '# kubectl apply -f deploy/k8s/backup.yaml writes a backup every night, and keeps one for each day of the week. Set the name of your image first.',
-    `# Generated from ${CHART} by npm run tool -- manifests.`,
+    `# Generated from ${CHART} by node scripts/generators/make-manifests.ts.`,
     `${text}\n`,
   ].join('\n');
 }

@@ -2,6 +2,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { generatedManifests } from './kustomize-base.ts';
 
-// `npm run tool -- manifests`: writes the files that follow from the Helm chart.
+// `node scripts/generators/make-manifests.ts`: writes the files that follow from the Helm chart.
 for (const [path, text] of Object.entries(generatedManifests()))
   writeFileSync(join(import.meta.dirname, '../..', path), text);

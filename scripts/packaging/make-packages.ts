@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { makeClientPackage } from './client-package.ts';
 import { COMPLETIONS, layOutDebianPackage } from './debian-package.ts';
 import {
   ARCHIVE_HASHES,
@@ -49,7 +48,7 @@ export function makePackages(
   try {
     say('building the program and the npm packages');
     const program = makeNpmPackage(folder, work, version);
-    makeClientPackage(folder);
+    run(ROOT, 'npm', 'pack', '--silent', '--workspace', 'warren-client', '--pack-destination', folder);
     addCompletions(program);
     const mirror = process.env.NODEJS_ORG_MIRROR || OFFICIAL_SITE;
     const sources = { named, mirror, hashes: ARCHIVE_HASHES, running: process.execPath, work, say };

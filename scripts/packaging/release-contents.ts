@@ -2,6 +2,8 @@
 interface LockedPackage {
   readonly version: string;
   readonly dev?: boolean;
+  /** A link to a workspace. */
+  readonly link?: boolean;
   /** If it is installed under another name. */
   readonly name?: string;
 }
@@ -22,7 +24,7 @@ export interface PackageList {
  * were tested. npm reads the lock file of a package only if it comes from a registry.
  */
 export function publishedManifest(manifest: Readonly<Record<string, unknown>>, lock: Lock): Record<string, unknown> {
-  const { devDependencies, scripts, dependencies, ...published } = manifest;
+  const { devDependencies, scripts, workspaces, allowScripts, dependencies, ...published } = manifest;
   const tested = Object.keys(dependencies as object).map(name => [
     name,
     lock.packages[`node_modules/${name}`]!.version,
@@ -31,7 +33,7 @@ export function publishedManifest(manifest: Readonly<Record<string, unknown>>, l
 }
 
 const installed = (lock: Lock): [path: string, locked: LockedPackage][] =>
-  Object.entries(lock.packages).filter(([path, { dev }]) => path !== '' && !dev);
+  Object.entries(lock.packages).filter(([path, { dev, link }]) => path.startsWith('node_modules/') && !dev && !link);
 
 /** The lock file of an installed program: npm takes these versions of its dependencies, which were tested. */
 export function shrinkwrap(lock: Lock): object {

@@ -4,6 +4,7 @@ import { failed, type Result, succeeded } from '../../src/lib/result.ts';
 export const NUMBERED = [
   'package.json',
   'package-lock.json',
+  'integrations/node/package.json',
   'src/node/config/version.ts',
   'Dockerfile',
   'integrations/celery/pyproject.toml',
@@ -20,7 +21,8 @@ export const NUMBERED = [
 /** In these files, only the first places get the new number. Later ones belong to other packages, or to a sentence about a release. */
 const PLACES: Readonly<Record<string, number>> = {
   'package.json': 1,
-  'package-lock.json': 2,
+  'package-lock.json': 3,
+  'integrations/node/package.json': 1,
   'deploy/k8s/backup.yaml': 1,
 };
 

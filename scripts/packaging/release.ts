@@ -8,7 +8,7 @@ import { NUMBERED, renumber, withRelease } from './release-number.ts';
  * Makes a release of what is committed: gives it its number everywhere, then packs it into `release/`. Commit and tag the new
  * numbers afterwards.
  *
- *   npm run tool -- release 0.3.0
+ *   node scripts/packaging/release.ts 0.3.0
  */
 const root = join(import.meta.dirname, '../..');
 const [version = ''] = process.argv.slice(2);
@@ -21,7 +21,7 @@ function refuse(why: string): never {
 
 const before: string = JSON.parse(read('package.json')).version;
 if (!/^\d+\.\d+\.\d+$/.test(version))
-  refuse(`which number? The last one is ${before}: npm run tool -- release MAJOR.MINOR.PATCH`);
+  refuse(`which number? The last one is ${before}: node scripts/packaging/release.ts MAJOR.MINOR.PATCH`);
 const status = execFileSync('git', ['status', '--porcelain'], { cwd: root, encoding: 'utf8' });
 if (status !== '') refuse('there are changes that are not committed');
 const changelog = withRelease(read('CHANGELOG.md'), version);

@@ -13,7 +13,7 @@ import { startShop } from './shop-traffic.ts';
  * Makes the pictures of the web UI for the README and the manual, from a cluster with the traffic of a shop. It needs Chromium, and Celery
  * in the Python that `PYTHON` names (default: that of Debian).
  *
- *   npm run tool -- pictures [--seconds 180] [--nodes 3] [--out docs/operate]
+ *   node scripts/pictures/make-pictures.ts [--seconds 180] [--nodes 3] [--out docs/operate]
  *
  * `--seconds` is the time for which the traffic runs first, and so the period of the charts.
  */

@@ -1,4 +1,4 @@
-// Generated from src/broker/arguments/queue-arguments.ts by `npm run tool -- generate`.
+// Generated from src/broker/arguments/queue-arguments.ts by `npm run generate`.
 
 /** The options of a queue that stand for its AMQP arguments. */
 export interface QueueArgumentOptions {

@@ -93,8 +93,10 @@ const write = (path, code) => writeFileSync(join(folder, path), code);
 
 /** Compiles the samples as a new project of NestJS does, with their types checked. */
 function compile() {
-  rmSync(join(folder, 'node_modules/warren'), { force: true });
-  symlinkSync(ROOT, join(folder, 'node_modules/warren'));
+  for (const [name, path] of Object.entries({ warren: '.', 'warren-client': 'integrations/node' })) {
+    rmSync(join(folder, 'node_modules', name), { force: true });
+    symlinkSync(join(ROOT, path), join(folder, 'node_modules', name));
+  }
   const decorators = { experimentalDecorators: true, emitDecoratorMetadata: true };
   const module = {
     target: 'es2022',

@@ -50,7 +50,7 @@ export const WORKER_PROGRAMS: readonly WorkerProgram[] = [
     needs: ['/usr/bin/go', '/usr/share/gocode/src/github.com/rabbitmq/amqp091-go'],
     command: go('workers/go_worker.go'),
   },
-  { name: 'warren/client', speaks: 'grpc', packages: [], needs: [], command: node('warren-worker.mjs') },
+  { name: 'warren-client', speaks: 'grpc', packages: [], needs: [], command: node('warren-worker.mjs') },
   {
     name: 'BullMQ',
     speaks: 'redis',

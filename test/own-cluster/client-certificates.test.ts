@@ -174,7 +174,7 @@ it('tells gRPC who calls, unless the metadata do', async () => {
   expect(await refusalOf(nameless())).toBe('wrong user or password');
 });
 
-it('lets warren/client check an IP address, and name the remedy for an unknown authority', async () => {
+it('lets warren-client check an IP address, and name the remedy for an unknown authority', async () => {
   const { certificate: cert, key } = named('device');
   const [address, tls] = [`127.0.0.1:${ports().grpcTls}`, { ca: certificates.authority, cert, key }];
   await (await connect(address, { tls })).close();

@@ -13,7 +13,7 @@ import { startBroker, type TestBroker } from '../../src/client/testing.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { delay } from '../harness/waiting.ts';
 
-/** `warren/client` in web applications, in tests, and in handlers that were written in haste. */
+/** `warren-client` in web applications, in tests, and in handlers that were written in haste. */
 let broker: TestBroker;
 let warren: Warren;
 let notices: string[];

@@ -10,7 +10,6 @@ import { freePortOffset, releasePorts } from '../harness/nodes/free-ports.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
 const BIN = join(import.meta.dirname, '../../bin');
-const TYPESCRIPT = new URL('../../scripts/typescript.mjs', import.meta.url).href;
 
 /** Root can write any file. The program gives up root after loading, because other users may be unable to read the checkout. */
 const AS_USER = `
@@ -49,7 +48,7 @@ async function run(
     return { status, out: out.join(''), err: err.join('') };
   }
   const [file, ...first] = asUser
-    ? [process.execPath, '--import', TYPESCRIPT, '--input-type=module', '--eval', AS_USER, program!]
+    ? [process.execPath, '--input-type=module', '--eval', AS_USER, program!]
     : [join(BIN, program!)];
   return new Promise(resolve => {
     execFile(file!, [...first, ...args], { env }, (error, out, err) => {

@@ -74,8 +74,8 @@ const until = (what: string, isSo: () => Promise<boolean>): Promise<unknown> =>
 it.each([
   ['the argument of the consumer', byArgument, {}],
   ['the name of the connection', byName, {}],
-  ['warren/client', byClient, {}],
-  ['warren/client, in a queue with parts', byClient, { 'x-parts': 3 }],
+  ['warren-client', byClient, {}],
+  ['warren-client, in a queue with parts', byClient, { 'x-parts': 3 }],
 ])('no job reaches a worker without its release, during a deploy and a rollback (%s)', async (how, start, args) => {
   const queue = `deploys by ${how}`;
   await publisher.assertQueue(queue, { arguments: args });

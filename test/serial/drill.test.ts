@@ -60,7 +60,7 @@ it('passes through kills, a freeze and a rolling restart', async () => {
     expect(report.repeated).toBeGreaterThan(0);
     expect(report.longestPauseMs).toBeGreaterThan(4_000);
   }
-  // Only `warren/client` publishes again what the frozen node has not confirmed.
+  // Only `warren-client` publishes again what the frozen node has not confirmed.
   expect(reports.map(({ unconfirmed }) => unconfirmed > 0)).toEqual([true, false]);
   expect(await http.get('/api/queues')).toEqual([]);
 }, 600_000);

@@ -23,7 +23,7 @@ async function runTest(code: string, startShop: (addresses: string[]) => Promise
   await tests[0]!();
 }
 
-it("the manual's test passes with warren/client", () =>
+it("the manual's test passes with warren-client", () =>
   runTest(SAMPLE, async addresses => {
     const warren = await connect(addresses, { onError() {} });
     const orders = await warren.queue('orders');

@@ -81,7 +81,7 @@ it('twenty restarts in a row count no failure of jobs that stop() returns, and k
 
 it.each<[client: string, work: (progress: number) => Promise<void>]>([
   [
-    'warren/client',
+    'warren-client',
     async progress => {
       for await (const job of jobs.consume()) {
         await job.saveProgress(progress);
@@ -137,7 +137,7 @@ it('twenty restarts in a row park no job that had not begun, if workers only clo
   expect((await parked.count()).messages).toBe(0);
 });
 
-it('a job that ends each loop of warren/client is parked', async () => {
+it('a job that ends each loop of warren-client is parked', async () => {
   await jobs.publish('poison');
   const ends = await endsUntilParked(async () => {
     const loop = async () => {

@@ -219,7 +219,7 @@ it('ends a watch when the user may no longer read the queue', async () => {
   expect((await http.ask('GET', path)).status).toBe(401);
 });
 
-it('tells clients of warren/client, also how many messages with a header are left', async () => {
+it('tells clients of warren-client, also how many messages with a header are left', async () => {
   const queue = warren.existingQueue('jobs');
   for (const messageId of ['part 1', 'part 2', 'part 3']) {
     await queue.publish(messageId, { messageId, headers: { report: 'r9' } });

@@ -38,7 +38,7 @@ export async function bundle(
       ssr: join(ROOT, program),
       outDir: folder,
       emptyOutDir: false,
-      target: 'node20',
+      target: 'node26',
       minify: false,
       sourcemap: false,
       rollupOptions: { output: { entryFileNames: 'program.mjs' } },

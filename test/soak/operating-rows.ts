@@ -5,7 +5,7 @@ export const OPERATING: readonly Row[] = [
   {
     name: 'installations',
     shows:
-      'installs Warren as install.md describes, each way in a new Debian system, and runs the systemd unit with Node.js 20, 22, 24 and 26; `--quick` tests only the Debian package',
+      'installs Warren as install.md describes, each way in a new Debian system; `--quick` tests only the Debian package',
     needs: 'root mmdebstrap systemd-container',
     paths: `deploy/debian deploy/systemd docs/operate/install.md scripts/packaging bin
       package.json package-lock.json vite.config.ts src/lib/installation.ts`,

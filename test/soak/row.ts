@@ -13,7 +13,7 @@ export const GUARANTEE = readdirSync(join(import.meta.dirname, '../../src'))
 /** One check that `.ci/run` leaves out, or runs only in part. */
 export interface Row {
   readonly name: string;
-  /** The text for `npm run tool -- soak --describe`. */
+  /** The text for `npm run soak -- --describe`. */
   readonly shows: string;
   /** `root`, `micromamba`, and packages of Debian, separated by spaces. */
   readonly needs?: string;
@@ -51,7 +51,7 @@ export const stepsOf = (row: Row, form: Form): readonly Step[] => row[form] ?? r
 
 /** A program of `test/standalone`, with its options. */
 export const program = (line: string): Step => ({
-  command: `node --expose-gc scripts/run.mjs ../test/standalone/${line}`,
+  command: `node --expose-gc test/standalone/${line.replace(/^\S+/, '$&.ts')}`,
   files: [`test/standalone/${wordsOf(line)[0]}.ts`],
 });
 

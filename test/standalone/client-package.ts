@@ -1,8 +1,7 @@
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { makeClientPackage } from '../../scripts/packaging/client-package.ts';
 import { below, type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 
@@ -85,7 +84,8 @@ function passes(name: string, command: string, printed = ''): Criterion {
 }
 
 function* installation(): Generator<Criterion> {
-  const file = makeClientPackage(directory);
+  const packed = execFileSync('npm', ['pack', '--silent', join(ROOT, 'integrations/node')], { cwd: directory });
+  const file = join(directory, String(packed).trim());
   write('package.json', '{}');
   yield passes('npm installs it', `npm install --no-audit ${file}`);
   const { packages } = JSON.parse(readFileSync(join(directory, 'package-lock.json'), 'utf8'));

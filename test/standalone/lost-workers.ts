@@ -11,7 +11,7 @@ import { delay, nowMs } from '../harness/waiting.ts';
  *   npm run long -- lost-workers
  */
 const WORKER = `
-  import { connect } from 'warren/client';
+  import { connect } from 'warren-client';
   const [, address, queue] = process.argv;
   process.stdin.resume().on('end', () => process.exit());
   (await (await connect(address)).jobs(queue)).work(() => new Promise(() => console.log('began')));`;

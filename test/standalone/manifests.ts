@@ -165,7 +165,10 @@ function* sources(): Generator<Criterion> {
   const scripts = readdirSync(join(ROOT, SCRIPTS)).filter(name => name.endsWith('.sh'));
   yield without('shellcheck', failureOf(`shellcheck ${scripts.map(name => `${SCRIPTS}/${name}`).join(' ')}`));
   const stale = Object.entries(generatedManifests()).filter(([path, text]) => read(path) !== text);
-  yield without('generated files are current', ...stale.map(([path]) => `${path}: run npm run tool -- manifests`));
+  yield without(
+    'generated files are current',
+    ...stale.map(([path]) => `${path}: run node scripts/generators/make-manifests.ts`),
+  );
   const config = parse(objectsOf('config.yaml')[0]!.getIn(['data', 'warren.yaml']) as string);
   yield fact(
     "the base has the chart's configuration",

@@ -35,7 +35,7 @@ function install(): void {
   run(`micromamba create --yes --quiet --prefix ${tools} --channel conda-forge nodejs`);
   run(`npm install --global --prefix ${tools} --no-audit npm@latest`);
   const build = `(await import('./scripts/packaging/make-packages.ts')).makePackages('${directory}/release', { processors: [] })`;
-  run(`node --import ./scripts/typescript.mjs --input-type=module --eval "${build}"`, ROOT);
+  run(`node --input-type=module --eval "${build}"`, ROOT);
   writeFileSync(join(directory, 'package.json'), '{}');
   writeFileSync(join(directory, 'app.mjs'), APPLICATION);
   run('npm install --no-audit ./release/*.tgz');

@@ -59,7 +59,7 @@ const SMALL_CACHES: readonly BuildPatch[] = [
   // The slabs of a burst, such as a backup, stay for later use.
   { file: 'lib/arena.ts', find: 'SPARE_SLABS_MAX = 16', replace: 'SPARE_SLABS_MAX = 2' },
 ];
-/** With Node.js 24, V8's young generation grows to 128 MiB, and its pages become resident in steps. That would look like a leak, too. */
+/** V8's young generation grows to 128 MiB, and its pages become resident in steps. That would look like a leak, too. */
 const SMALL_YOUNG_GENERATION = '--max-semi-space-size=16';
 
 /** The MiB by which a node may grow while the shop takes this number of orders. */

@@ -197,18 +197,9 @@ function startWorker(worker: number, workers: number): ChildProcess {
   if (values.runs !== undefined) options.push('--runs', String(Math.ceil((runsMax - worker) / workers)));
   if (swarm !== undefined) options.push('--swarm', swarm);
   if (values['keep-going']) options.push('--keep-going');
-  return spawn(
-    process.execPath,
-    [
-      '--max-semi-space-size=64',
-      join(import.meta.dirname, '../../scripts/run.mjs'),
-      '../test/standalone/simulate',
-      ...options,
-    ],
-    {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    },
-  );
+  return spawn(process.execPath, ['--max-semi-space-size=64', import.meta.filename, ...options], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
 }
 
 const clearLine = (): string => (process.stdout.isTTY ? '\r\u001b[K' : '');

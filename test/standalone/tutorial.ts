@@ -42,6 +42,7 @@ class Reader {
     this.#cluster = cluster;
     mkdirSync(join(this.#folder, 'node_modules'));
     symlinkSync(ROOT, join(this.#folder, 'node_modules/warren'));
+    symlinkSync(join(ROOT, 'integrations/node'), join(this.#folder, 'node_modules/warren-client'));
   }
 
   async follow(): Promise<void> {

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { satisfies } from 'semver';
+import { minVersion, satisfies } from 'semver';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const root = join(import.meta.dirname, '../..');
@@ -25,6 +25,8 @@ describe('the program', () => {
       '-z',
       'bin',
       'docs',
+      'integrations/node',
+      'LICENSE',
       'proto',
       'scripts',
       'src',
@@ -47,11 +49,15 @@ describe('the program', () => {
     expect(readdirSync(join(directory, 'package/docs')).sort()).toEqual(['README.md', 'operate', 'reference', 'use']);
   });
 
-  it.each(['client', 'testing'])('has the same exports of warren/%s for import and for require', async name => {
-    const program = `const required = require('warren/${name}');
-      import('warren/${name}').then(all => console.log(Object.keys(all).filter(key => all[key] === required[key]).join()));`;
-    // Jest and Node.js 20.15 cannot require an ES module.
-    const flags = 'require_module' in process.features ? ['--no-experimental-require-module'] : [];
+  it.each([
+    ['warren-client', 'client'],
+    ['warren/client', 'client'],
+    ['warren/testing', 'testing'],
+  ])('has the same exports of %s for import and for require', async (specifier, name) => {
+    const program = `const required = require('${specifier}');
+      import('${specifier}').then(all => console.log(Object.keys(all).filter(key => all[key] === required[key]).join()));`;
+    // Jest with its defaults cannot require an ES module.
+    const flags = ['--no-require-module'];
     const same = execFileSync(process.execPath, [...flags, '--eval', program], { cwd: root, encoding: 'utf8' });
     expect(same.trim().split(',')).toEqual(Object.keys(await import(`../../src/client/${name}.ts`)));
   });
@@ -67,7 +73,7 @@ describe('the program', () => {
     ],
   ])('rejects `connect` and names the version if grpc-js has other %s', (_, change) => {
     const program = `const grpc = require('@grpc/grpc-js'); ${change};
-      require('warren/client').connect('127.0.0.1:1').catch(error => console.log(error.code, error.message));`;
+      require('warren-client').connect('127.0.0.1:1').catch(error => console.log(error.code, error.message));`;
     const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
     // The text has the installed version, so the dependency must be exact.
     expect(execFileSync(process.execPath, ['--eval', program], { cwd: root, encoding: 'utf8' })).toContain(
@@ -80,11 +86,14 @@ describe('the program', () => {
       const { status, stderr } = spawnSync(process.execPath, [...options, program, 'server'], { encoding: 'utf8' });
       return { status, stderr };
     };
-    const older = `data:text/javascript,${encodeURIComponent('import zlib from "node:zlib"; delete zlib.crc32;')}`;
-    expect(start(join(root, 'bin/warren.js'), '--import', older)).toEqual({
+    const older = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '24.9.0' })`;
+    const sentence = 'Node.js 24.9.0 is too old for Warren: install Node.js 26 or later\n';
+    expect(start(join(root, 'bin/warren.js'), '--import', older)).toEqual({ status: 1, stderr: `warren: ${sentence}` });
+    expect(start(join(root, 'scripts/build-if-changed.mjs'), '--import', older)).toEqual({
       status: 1,
-      stderr: `warren: Node.js ${process.version} is too old for it; it needs 20.15 or later of 20, or 22.2 or later\n`,
+      stderr: sentence,
     });
+    expect(start(join(root, 'examples/jobs.ts'), '--import', older).stderr).toContain(`Error: ${sentence}`);
     cpSync(join(root, 'bin'), join(directory, 'unbuilt/bin'), { recursive: true });
     expect(start(join(directory, 'unbuilt/bin/warren.js'))).toEqual({
       status: 1,
@@ -93,49 +102,33 @@ describe('the program', () => {
   });
 });
 
-describe('the versions of Node.js that the manual names', () => {
-  const read = (file: string): string => readFileSync(join(root, file), 'utf8');
-  const { packages } = JSON.parse(read('package-lock.json')) as {
-    packages: Record<
-      string,
-      { dev?: boolean; optional?: boolean; os?: string[]; engines?: { node?: string } } & Partial<
-        Record<'dependencies' | 'optionalDependencies', object>
-      >
-    >;
-  };
-  /** The least versions in the line of a document that has these words. */
-  const versionsIn = (file: string, words: string): string[] =>
-    read(file)
-      .split('\n')
-      .find(line => line.includes(words))!
-      .match(/\b\d\d\.\d+\b/g)!
-      .map(version => `${version}.0`);
-  const [building, running] = ['| Node.js, to build', '| Node.js, to run'].map(row =>
-    versionsIn('docs/reference/stability.md', row),
+describe('the manifests', () => {
+  const [warren, client, lock] = ['package.json', 'integrations/node/package.json', 'package-lock.json'].map(file =>
+    JSON.parse(readFileSync(join(root, file), 'utf8')),
   );
-  /** npm leaves out an optional package that wants another Node.js, but the native parts of the build tools are needed. */
-  const unfit = (versions: readonly string[], withTools: boolean): string[] =>
-    Object.entries(packages)
-      .filter(([, { dev, optional, os }]) => (withTools || !dev) && (!optional || os?.includes('linux')))
-      .filter(([, { engines }]) => [...versions, '24.0.0', '26.0.0'].some(one => !satisfies(one, engines?.node ?? '*')))
-      .map(([name]) => name);
 
-  it('fit each tool of the build', () => {
-    const tools = new Set(['node_modules/vite', 'node_modules/typescript']);
-    for (const tool of tools)
-      for (const name of Object.keys({ ...packages[tool]!.dependencies, ...packages[tool]!.optionalDependencies }))
-        tools.add([`${tool}/node_modules/${name}`, `node_modules/${name}`].find(path => path in packages) ?? tool);
-    expect(tools).toContain('node_modules/rolldown');
-    expect(unfit(building!, true).filter(name => tools.has(name))).toEqual([]);
-    expect(unfit(running!, true)).toContain('node_modules/vite');
+  it('of the program and the client agree', () => {
+    const { version, license, engines, dependencies } = client;
+    expect(warren).toMatchObject({ version, license, engines, dependencies });
+    expect(client.exports['.']).toEqual(warren.exports['./client']);
   });
 
-  it('fit the tools of the tests from 24 on', () => {
-    expect(unfit([], true)).toEqual([]);
+  it('of the client name each package that it loads', () => {
+    const program = `require('warren-client'); console.log(JSON.stringify(Object.values(require.cache)
+      .filter(({ id }) => id.includes('integrations')).flatMap(({ children }) => children.map(({ id }) => id))))`;
+    const loaded: string[] = JSON.parse(
+      execFileSync(process.execPath, ['--eval', program], { cwd: root, encoding: 'utf8' }),
+    );
+    const names = loaded.flatMap(path => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []);
+    expect(names).toContain('@grpc/grpc-js');
+    expect(names.filter(name => !(name in client.dependencies))).toEqual([]);
   });
 
-  it('fit each package that the program needs, and are those of package.json', () => {
-    expect(unfit(running!, false)).toEqual([]);
-    expect(packages['']!.engines!.node).toBe(`^${running![0]} || >=${running![1]}`);
+  it('of all packages accept the oldest supported Node.js', () => {
+    const oldest = minVersion(warren.engines.node)!;
+    const unfit = Object.entries<{ engines?: { node?: string } }>(lock.packages).filter(
+      ([, { engines }]) => !satisfies(oldest, engines?.node ?? '*'),
+    );
+    expect(unfit).toEqual([]);
   });
 });

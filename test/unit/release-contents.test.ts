@@ -12,6 +12,8 @@ const lock: Lock = {
     } as Lock['packages'][string],
     'node_modules/a': { version: '1.1.0' },
     'node_modules/a/node_modules/@b/b': { version: '2.0.0' },
+    'integrations/client': { version: '0.2.0' },
+    'node_modules/client': { link: true } as Lock['packages'][string],
     'node_modules/c': { version: '3.0.0', dev: true },
   },
 };

@@ -15,9 +15,10 @@ describe('the number of a release', () => {
   });
 
   it('leaves other packages alone', () => {
-    const lock = '{ "version": "0.1.0", "": { "version": "0.1.0" }, "other": { "version": "0.1.0" } }';
+    const lock =
+      '{ "version": "0.1.0", "": { "version": "0.1.0" }, "client": { "version": "0.1.0" }, "other": { "version": "0.1.0" } }';
     expect(renumber('package-lock.json', lock, '0.1.0', '0.2.0')).toBe(
-      '{ "version": "0.2.0", "": { "version": "0.2.0" }, "other": { "version": "0.1.0" } }',
+      '{ "version": "0.2.0", "": { "version": "0.2.0" }, "client": { "version": "0.2.0" }, "other": { "version": "0.1.0" } }',
     );
   });
 

@@ -1,4 +1,4 @@
-# Generated from deploy/helm/warren by npm run tool -- manifests.
+# Generated from deploy/helm/warren by node scripts/generators/make-manifests.ts.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

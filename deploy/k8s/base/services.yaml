@@ -1,4 +1,4 @@
-# Generated from deploy/helm/warren by npm run tool -- manifests.
+# Generated from deploy/helm/warren by node scripts/generators/make-manifests.ts.
 # For clients: any node serves any of them.
 apiVersion: v1
 kind: Service

@@ -11,7 +11,7 @@ export type Outcome = 'effective' | 'ignored' | 'refused' | 'of-others';
 /** An argument of a queue or consumer: its checks and its documentation. */
 export interface Argument {
   readonly name: `x-${string}`;
-  /** The description, as sentences. It appears in docs/reference/arguments.md, in the web UI, and at the options of `warren/client`. */
+  /** The description, as sentences. It appears in docs/reference/arguments.md, in the web UI, and at the options of `warren-client`. */
   readonly meaning: string;
   /** The section of the manual with details, as a path below `docs`. */
   readonly more?: string;
@@ -62,7 +62,7 @@ export interface QueueArgument extends Argument {
   readonly comparedOn?: readonly QueueType[];
   /** The meaning in policies. Undefined: policies cannot contain it. */
   readonly policy?: PolicyRole;
-  /** The option of `warren/client`, if it does not follow from name and unit. */
+  /** The option of `warren-client`, if it does not follow from name and unit. */
   readonly option?: string;
 }
 

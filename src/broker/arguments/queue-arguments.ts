@@ -56,7 +56,7 @@ const MISSPELT_ARGUMENTS: readonly QueueArgument[] = [
 ];
 
 /**
- * All arguments of queues. Checks, comparisons, policies, the headers of STOMP, the options of `warren/client`, the form in the web UI and
+ * All arguments of queues. Checks, comparisons, policies, the headers of STOMP, the options of `warren-client`, the form in the web UI and
  * the table in docs/reference/arguments.md follow from their entries.
  *
  * The order is that of RabbitMQ, because it reports the first fault and the first difference (rabbit_amqqueue:declare_args).

@@ -18,7 +18,7 @@ const COMPONENTS: ReadonlyMap<unknown, string> = new Map([
   [ADDITIVE_POLICY, ADDITIVE],
   [
     JOB_SETTINGS,
-    'only Warren has job queues and serves warren/client; the queue there has no retry delays, job states or deduplication, and deletes rejected jobs unless a policy gives it a dead-letter exchange',
+    'only Warren has job queues and serves warren-client; the queue there has no retry delays, job states or deduplication, and deletes rejected jobs unless a policy gives it a dead-letter exchange',
   ],
   [SCHEDULE, 'only Warren has schedules; publish these messages with another scheduler'],
   [SHARED_LIMIT, 'only Warren has shared limits'],

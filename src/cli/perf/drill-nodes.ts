@@ -2,9 +2,9 @@ import { type Clock, pause } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { answered, type Target, targetAt } from './target.ts';
 
-/** With this heartbeat, an AMQP connection notices a frozen node about as soon as `warren/client` does. */
+/** With this heartbeat, an AMQP connection notices a frozen node about as soon as `warren-client` does. */
 const HEARTBEAT_S = 5;
-/** After this time, a request goes to the next address. `warren/client` gives up a little sooner, and tells why. */
+/** After this time, a request goes to the next address. `warren-client` gives up a little sooner, and tells why. */
 const ANSWER_MS = 35_000;
 const CLOSE_MS = 3_000;
 /** The pause between two connections doubles within these limits. */
@@ -33,7 +33,7 @@ export class DrillNodes {
   /** Sends a request to the address with this number, and to the following ones if it fails. */
   async ask(first: number, request: (target: Target) => Promise<void>): Promise<Result<void, string>> {
     const reasons = new Set<string>();
-    // `warren/client` tries all addresses itself.
+    // `warren-client` tries all addresses itself.
     const attempts = this.#urls[0]!.protocol.startsWith('grpc') ? 1 : this.#urls.length;
     for (let turn = first; turn < first + attempts; turn++) {
       const target = this.#targetAt(turn);

@@ -10,7 +10,7 @@ import { producerSequenceOf } from '../../message/publish-numbers.ts';
 import type { TakenMessage } from '../pump/ends.ts';
 import type { ClaimedRow, OutboxRow } from './row.ts';
 
-/** The header of a message's group, as in gRPC and `warren/client`. */
+/** The header of a message's group, as in gRPC and `warren-client`. */
 const GROUP = 'x-group';
 const PERSISTENT = 2;
 

@@ -1,6 +1,6 @@
-// Jobs with warren/client as it comes.
+// Jobs with warren-client as it comes.
 
-import { connect } from 'warren/client';
+import { connect } from 'warren-client';
 import { runWorker } from './node-worker.mjs';
 
 await runWorker(async url => {

@@ -50,7 +50,7 @@ export const HOLDERS: Readonly<Record<string, (ports: HolderPorts, queue: string
     await client.next('MESSAGE');
     return { close: () => client.leave() };
   },
-  /** Unlike `warren/client`, it does not connect again. */
+  /** Unlike `warren-client`, it does not connect again. */
   async grpc({ grpc }, queue) {
     const client = new GrpcTestClient(grpc);
     const stream = client.consume();

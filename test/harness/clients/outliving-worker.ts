@@ -8,7 +8,7 @@ import { PROGRAM, ServerCluster } from '../nodes/warren-cluster.ts';
 import { delay, eventually, nowMs } from '../waiting.ts';
 
 /**
- * A worker of `warren/client` outlives the end of the log of a real node (R41). It runs jobs that only the lost end has. During the outage,
+ * A worker of `warren-client` outlives the end of the log of a real node (R41). It runs jobs that only the lost end has. During the outage,
  * delayed jobs become due. Each of these must be done by a run of its own, with its own step and result.
  */
 

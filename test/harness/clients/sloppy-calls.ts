@@ -1,4 +1,4 @@
-/** Generators for each function of `warren/client`. A function or an option without one fails the type check. */
+/** Generators for each function of `warren-client`. A function or an option without one fails the type check. */
 import * as otel from '@opentelemetry/api';
 import type { Arbitrary } from 'fast-check';
 import * as fc from 'fast-check';

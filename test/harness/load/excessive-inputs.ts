@@ -63,8 +63,6 @@ function* ofGrpc({ grpc, cluster }: AllPorts): Generator<ExcessiveInput> {
       const port = path === HANDSHAKE.path ? cluster : grpc;
       const session = connectHttp2(`http://127.0.0.1:${port}`, { maxSessionMemory: 1_000 }).on('error', () => {});
       const answer = await Promise.race(Array.from({ length: calls }, () => rawCall(session, path, bytes, headers)));
-      // Node.js 20 can crash if a session is destroyed while it reads an answer.
-      await new Promise(resolve => setImmediate(resolve));
       session.destroy();
       return answer;
     },

@@ -134,7 +134,7 @@ export const nodeSample =
   ({ cluster, bank, queue, slots }: WorkerOptions): WorkerProgram =>
   (nodes, name) => {
     const service = changed(samplesIn('ts').get('docs/use/from-bullmq-and-celery.md, A service')!, {
-      'warren/client': pathToFileURL(join(PROGRAM, '../../dist/client/client.js')).href,
+      'warren-client': pathToFileURL(join(PROGRAM, '../../dist/client/client.js')).href,
       "'reports'": `'${queue}'`,
       'concurrency: 2': `concurrency: ${slots}`,
     });
@@ -149,7 +149,7 @@ await start(${JSON.stringify(grpcAddresses(nodes))}, data => Array.isArray(data)
       'main.mjs': main,
       'package.json': '{"type":"module"}',
     });
-    return { words: [process.execPath, '--import', join(ROOT, 'scripts/typescript.mjs'), 'main.mjs'], cwd };
+    return { words: [process.execPath, 'main.mjs'], cwd };
   };
 
 /** `warren work`, with a handler at `url`. */

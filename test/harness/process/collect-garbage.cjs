@@ -1,6 +1,6 @@
 // Preloaded into a node (NODE_OPTIONS=--require): on SIGUSR2 it collects all garbage and writes what it still holds to a
 // file named after its process in COLLECTED_FOLDER. With a folder in COLLECTED_SNAPSHOTS a heap snapshot goes there, too.
-// With COLLECTED_PAGES set, V8 also returns its empty pages to the system; that of Node.js 20 does not.
+// With COLLECTED_PAGES set, V8 also returns its empty pages to the system.
 const { renameSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const v8 = require('node:v8');

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 
 const INSIDE = 'INSIDE_OWN_NAMESPACES';
 const root = join(import.meta.dirname, '../../..');
@@ -10,13 +10,12 @@ const root = join(import.meta.dirname, '../../..');
  */
 export function enterNamespaces(...kinds: readonly string[]): void {
   if (process.env[INSIDE] !== undefined) return;
-  const [node, file, ...options] = process.argv as [string, string, ...string[]];
-  const name = relative(join(root, 'scripts'), file).replace(/\.ts$/, '');
-  const { status, error } = spawnSync(
-    'unshare',
-    [...kinds, '--', node, ...process.execArgv, 'scripts/run.mjs', name, ...options],
-    { cwd: root, env: { ...process.env, [INSIDE]: 'yes' }, stdio: 'inherit' },
-  );
+  const [node, ...words] = process.argv as [string, ...string[]];
+  const { status, error } = spawnSync('unshare', [...kinds, '--', node, ...process.execArgv, ...words], {
+    cwd: root,
+    env: { ...process.env, [INSIDE]: 'yes' },
+    stdio: 'inherit',
+  });
   if (error !== undefined) throw error;
   process.exit(status ?? 1);
 }

@@ -120,7 +120,12 @@ async function firstFailure(
   const pattern = name?.replace(/[^\w ]/g, '\\$&').replaceAll(' ', '( | > )');
   if (pattern !== undefined) words.push(`--testNamePattern=^${pattern}$`);
   // With these variables, random tests are the same in each soak, and have all their cases.
-  const variables = { REPLACED_SOURCES: JSON.stringify(replaced), SEED: '1', TEST_RUNS_FACTOR: '1' };
+  const variables = {
+    NODE_OPTIONS: `--import=${import.meta.resolve('./replace-sources.ts')}`,
+    REPLACED_SOURCES: JSON.stringify(replaced),
+    SEED: '1',
+    TEST_RUNS_FACTOR: '1',
+  };
   const { seconds } = await runNode(['node_modules/vitest/vitest.mjs', ...words], variables);
   const { testResults } = JSON.parse(readFileSync(report, 'utf8')) as JsonTestResults;
   for (const { name: path, assertionResults } of testResults) {

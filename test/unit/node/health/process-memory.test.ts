@@ -82,7 +82,7 @@ it('frees a steady input by collections of the young generation', async () => {
     await setImmediate();
   }
   const count = (kind: string): number => kinds.filter(one => one === kind).length;
-  // Without `collectInput`, Node.js 24 collects the whole heap after each 64 MiB.
+  // Without `collectInput`, Node.js collects the whole heap after each 64 MiB.
   expect(count('Scavenge')).toBeGreaterThan(50);
   expect(count('MarkSweepCompact')).toBeLessThan(count('Scavenge') / 5);
 });
