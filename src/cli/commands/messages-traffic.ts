@@ -33,7 +33,12 @@ async function publish({ positionals: [key, text], flags }: Given): Promise<numb
   if (exchange !== '' && flags.has('create'))
     return complain('--create and --exchange exclude each other; use warren queues declare and warren bindings add');
   const headers = { ...objectIn(flags, 'headers'), ...Object.fromEntries(pairsOf(flags, 'header')) };
-  const properties = { delivery_mode: PERSISTENT, message_id: id, ...(Object.keys(headers).length > 0 && { headers }) };
+  const properties = {
+    delivery_mode: PERSISTENT,
+    message_id: id,
+    content_type: flags.get('content-type'),
+    ...(Object.keys(headers).length > 0 && { headers }),
+  };
   const body =
     text === undefined
       ? { payload: (await buffer(process.stdin)).toString('base64'), payload_encoding: 'base64' }
@@ -91,6 +96,7 @@ export const TRAFFIC_COMMANDS: readonly Command[] = [
     flags: [
       { name: 'exchange', value: 'EXCHANGE', help: 'publish to this exchange, with KEY as the routing key' },
       { name: 'id', value: 'ID', help: 'message id' },
+      { name: 'content-type', value: 'TYPE', help: 'content type of the body, such as application/json' },
       { name: 'header', value: 'NAME=VALUE', help: 'header with a string; can be repeated', mayRepeat: true },
       { name: 'headers', value: 'JSON', help: 'headers of any type: {"x-delay":5000}' },
       { name: 'create', help: 'create the queue if it does not exist' },
