@@ -29,10 +29,11 @@ export function headersOf(job: Message): Record<string, string> {
 }
 
 /** Returns the acknowledgement of a job, with the body of the handler's response as the job's result. */
-export function acknowledgementWith({ body, headers }: HandlerAnswer): Settled {
-  if (body.length > RESULT_BYTES_MAX) return withoutResult(`it has more than ${RESULT_BYTES_MAX} bytes`);
-  if (body.length === 0) return { how: 'ack', pauseMs: 0, reason: '' };
-  const result = newMessage('', '', body);
+export function acknowledgementWith({ body, headers, mayLackEnd }: HandlerAnswer): Settled {
+  if (body.bytes === 0) return { how: 'ack', pauseMs: 0, reason: '' };
+  if (body.bytes > RESULT_BYTES_MAX) return withoutResult(`it has ${body.bytes} bytes; at most ${RESULT_BYTES_MAX}`);
+  if (mayLackEnd) return withoutResult('it has no Content-Length, and the handler has reset the connection');
+  const result = newMessage('', '', body.start);
   const type = headers['content-type'];
   // The content type is truncated, because a node refuses a result whose content type exceeds `CONTENT_TYPE_BYTES_MAX`.
   if (type !== undefined) result.contentType = shortened(type, CONTENT_TYPE_BYTES_MAX);

@@ -14,7 +14,7 @@ import type { Broker } from '../../client/queues/broker.ts';
 import { WarrenError } from '../../client/values/errors.ts';
 import { pause, SystemClock } from '../../lib/clock.ts';
 import type { HttpAddress } from '../../service-definitions/shovel/http-address.ts';
-import { verdictOf } from '../../services/webhooks/answers.ts';
+import { ANSWER_TEXT_BYTES, verdictOf } from '../../services/webhooks/answers.ts';
 import { BACKOFF_MS_MAX, SLOW_DOWN_MS_MIN } from '../../services/webhooks/endpoints.ts';
 import { inform } from '../lib/command.ts';
 import { connectTo, type HandlerAnswer, post, whyNotListening } from './handler-call.ts';
@@ -232,8 +232,12 @@ export class Sidecar {
 
   #endOf(answer: HandlerAnswer): Settled | Failure {
     const { status, body, headers } = answer;
-    const value = { status, text: body.toString(), retryAfter: headers['retry-after'] };
-    const verdict = verdictOf({ ok: true, value }, this.#options.address.target, clock.wallMs());
+    const value = {
+      status,
+      text: body.start.toString('utf8', 0, ANSWER_TEXT_BYTES),
+      retryAfter: headers['retry-after'],
+    };
+    const verdict = verdictOf({ ok: true, value }, { address: this.#options.address }, clock.wallMs());
     if (verdict.how === 'settle') {
       this.#slowDownMs = 0;
       return acknowledgementWith(answer);

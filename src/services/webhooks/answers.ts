@@ -1,6 +1,10 @@
 import { STATUS_CODES } from 'node:http';
 import type { Result } from '../../lib/result.ts';
 import { shortened } from '../../message/text.ts';
+import { type SentSecrets, withoutSecrets } from './sent-secrets.ts';
+
+/** The size of the beginning of a body from which a reason is made. */
+export const ANSWER_TEXT_BYTES = 64 * 1024;
 
 /** The answer of an endpoint. */
 export interface EndpointAnswer {
@@ -33,8 +37,6 @@ export type Verdict =
   | { readonly how: 'fail'; readonly reason: string; readonly down: 'host' | 'url' | undefined };
 
 const TEXT_BYTES = 200;
-/** A shorter path is no secret, and may be a part of other words. */
-const SECRET_PATH_LENGTH = 8;
 const [TOO_MANY, UNAVAILABLE, GONE] = [429, 503, 410];
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [1_000, 86_400_000];
 
@@ -43,15 +45,18 @@ const OF_MESSAGE: ReadonlySet<number> = new Set([400, 409, GONE, 413, 415, 422])
 
 export const blamesMessage = (answer: CallResult): boolean => answer.ok && OF_MESSAGE.has(answer.value.status);
 
-/** Only 2xx acknowledges a message. The reason leaves out `path`, which may be a secret, and which many servers repeat in their errors. */
-export function verdictOf(answer: CallResult, path: string, nowMs: number): Verdict {
+/** Only 2xx acknowledges a message. The reason leaves out the secrets of the request, which many servers repeat in their errors. */
+export function verdictOf(answer: CallResult, sent: SentSecrets, nowMs: number): Verdict {
   if (!answer.ok)
     return { how: 'fail', reason: answer.error.reason, down: answer.error.stage === 'call' ? 'url' : 'host' };
   const { status, text, retryAfter } = answer.value;
   if (status >= 200 && status < 300) return { how: 'settle', status };
-  const secrets = [path, ...path.split('?', 1)].filter(({ length }) => length >= SECRET_PATH_LENGTH);
-  const open = secrets.reduce((left, secret) => left.replaceAll(secret, '/...'), text);
-  const said = shortened(open.replace(/[\s\p{Cc}]+/gu, ' ').trim(), TEXT_BYTES);
+  const said = shortened(
+    withoutSecrets(text, sent)
+      .replace(/[\s\p{Cc}]+/gu, ' ')
+      .trim(),
+    TEXT_BYTES,
+  );
   const name = STATUS_CODES[status] ?? 'Unknown Status';
   const reason = said === '' || said === name ? `${status} ${name}` : `${status} ${name}: ${said}`;
   const pauseMs = pauseIn(retryAfter, nowMs);

@@ -11,13 +11,12 @@ import type { Clock } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
 import { agentOf, checkedWith, type DialOptions, dial } from '../dial/dial.ts';
-import type { CallResult, EndpointAnswer, NoAnswer } from './answers.ts';
+import { ANSWER_TEXT_BYTES, type CallResult, type EndpointAnswer, type NoAnswer } from './answers.ts';
 import type { NameResolver } from './name-resolver.ts';
 import type { WebhookHosts } from './webhook-hosts.ts';
 import { type ProxySettings, proxyFor } from './webhook-proxy.ts';
+import { BROKEN_OFF, readDespiteReset, readToEnd } from './whole-answer.ts';
 
-/** The rest of a longer answer is not read, and its connection is not used again. */
-const ANSWER_BYTES_MAX = 64 * 1024;
 /** An answer with longer headers has no status, so it counts as none. */
 export const HEADER_BYTES_MAX = 256 * 1024;
 /** Connections without a call are closed after this time. */
@@ -69,7 +68,9 @@ export class HttpCaller {
   constructor(deps: HttpCallerDependencies) {
     this.#deps = deps;
     const agents = (options: AgentOptions) =>
-      [false, true].map(isSecured => agentOf(isSecured, options, ({ connect }: CallOptions) => connect()));
+      [false, true].map(isSecured =>
+        agentOf(isSecured, options, ({ connect }: CallOptions) => connect().then(socket => readDespiteReset(socket))),
+      );
     this.#keeping = agents({ keepAlive: true, timeout: IDLE_MS });
     this.#fresh = agents({ keepAlive: false });
   }
@@ -83,10 +84,8 @@ export class HttpCaller {
       const finish = this.#limited(why => {
         isOver = true;
         attempt.request?.destroy();
-        // An answer that breaks off still has its status.
-        if (attempt.hasAnswer) return;
         const [what, stage] = attempt.isConnected ? ['answer', 'call' as const] : ['connection', 'connection' as const];
-        resolve(failed({ reason: `no ${what} ${why}`, stage }));
+        resolve(failed({ reason: `no ${attempt.hasAnswer ? 'end of the answer' : what} ${why}`, stage }));
       });
       const run = async (): Promise<CallResult> => {
         let result = await this.#request(call, this.#keeping, attempt);
@@ -143,13 +142,12 @@ export class HttpCaller {
       request.on('response', response => {
         attempt.hasAnswer = true;
         const isOfProxy = isForwarded && response.statusCode === PROXY_LOGIN_REQUIRED;
-        void answerOf(response).then(answer =>
-          resolve(
-            isOfProxy
-              ? failed({ reason: proxyFault(response), stage: 'connection', isStale: false })
-              : succeeded(answer),
-          ),
-        );
+        void readToEnd(response, ANSWER_TEXT_BYTES).then(body => {
+          const { statusCode: status = 0, headers } = response;
+          if (isOfProxy) resolve(failed({ reason: proxyFault(response), stage: 'connection', isStale: false }));
+          else if (body === undefined) resolve(failed({ reason: BROKEN_OFF, stage: 'call', isStale: false }));
+          else resolve(succeeded({ status, text: body.start.toString(), retryAfter: headers['retry-after'] }));
+        });
       });
       const ended = (failure?: Error): void => {
         if (attempt.hasAnswer) return;
@@ -246,21 +244,3 @@ const schemeOf = ({ isSecured }: Call['address']): RequestOptions => ({ protocol
 
 const proxyFault = ({ statusCode, statusMessage }: IncomingMessage): string =>
   `the proxy has answered ${statusCode} ${statusMessage}`;
-
-/** Resolves when the answer has ended, in whatever way: its status counts. */
-function answerOf(response: IncomingMessage): Promise<EndpointAnswer> {
-  return new Promise(resolve => {
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    response.on('data', (chunk: Buffer) => {
-      chunks.push(chunk);
-      bytes += chunk.length;
-      if (bytes > ANSWER_BYTES_MAX) response.destroy();
-    });
-    response.on('error', () => {});
-    response.on('close', () => {
-      const { statusCode: status = 0, headers } = response;
-      resolve({ status, text: Buffer.concat(chunks).toString(), retryAfter: headers['retry-after'] });
-    });
-  });
-}

@@ -449,7 +449,7 @@ export class Webhook {
     const verdict =
       isShared && !answer.ok && answer.error.stage === 'refused'
         ? ({ how: 'discard', reason: answer.error.reason } as const)
-        : verdictOf(answer, job.address.target, wallMs);
+        : verdictOf(answer, { address: job.address, headers: this.#destination.headers }, wallMs);
     this.#answers.add(job.endpoint.shown, verdict.how === 'settle' ? verdict.status : verdict.reason, wallMs);
     const counts = this.#endpoints.end(call, verdict, nowMs);
     if (verdict.how === 'settle') {

@@ -2,6 +2,10 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { failed, succeeded } from '../../../../src/lib/result.ts';
 import { verdictOf } from '../../../../src/services/webhooks/answers.ts';
 
+const SENT = {
+  address: { target: '/services/T0/secret-path?a=b&key=a%2Blong%2Fkey', login: { user: 'me', password: 'p@ss' } },
+  headers: new Map([['authorization', 'Bearer sk-12345678']]),
+};
 const NOW_MS = Date.UTC(2026, 0, 1);
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -19,7 +23,7 @@ it.each([
   [500, '5', { how: 'fail', reason: '500 Internal Server Error: no entry', down: 'url' }],
   [599, undefined, { how: 'fail', reason: '599 Unknown Status: no entry', down: 'url' }],
 ])('%i with retry-after %s', (status, retryAfter, verdict) => {
-  expect(verdictOf(succeeded({ status, text: ' no\r\n\0 entry\n', retryAfter }), '/', NOW_MS)).toEqual(verdict);
+  expect(verdictOf(succeeded({ status, text: ' no\r\n\0 entry\n', retryAfter }), SENT, NOW_MS)).toEqual(verdict);
 });
 
 it.each([
@@ -35,7 +39,7 @@ it.each([
 ])('retry-after %s is a pause of %s ms, in any time zone', (retryAfter, pauseMs) => {
   for (const zone of ['UTC', 'America/New_York', 'Asia/Tokyo']) {
     vi.stubEnv('TZ', zone);
-    expect(verdictOf(succeeded({ status: 429, text: '', retryAfter }), '/', NOW_MS)).toMatchObject({ pauseMs });
+    expect(verdictOf(succeeded({ status: 429, text: '', retryAfter }), SENT, NOW_MS)).toMatchObject({ pauseMs });
   }
 });
 
@@ -43,16 +47,19 @@ it.each([
   ['', '404 Not Found'],
   ['Not Found', '404 Not Found'],
   ['é'.repeat(300), `404 Not Found: ${'é'.repeat(100)}`],
-  ['Cannot POST /services/T0/secret', '404 Not Found: Cannot POST /...'],
+  ['Cannot POST /services/T0/secret-path', '404 Not Found: Cannot POST /...'],
+  ['no \\/services\\/T0\\/secret-path', '404 Not Found: no \\/services\\/T0\\/...'],
+  ['bad key a+long/key, or a%2Blong%2Fkey; a is b', '404 Not Found: bad key ..., or ...; a is b'],
+  ['{"key":"a+long\\/key"}', '404 Not Found: {"key":"..."}'],
+  [`me:p@ss is Basic ${btoa('me:p@ss')}`, '404 Not Found: me:... is Basic ...'],
+  ['"Bearer sk-12345678" has no key sk-12345678', '404 Not Found: "..." has no key ...'],
 ])('the reason for the answer %s', (text, reason) => {
-  expect(
-    verdictOf(succeeded({ status: 404, text, retryAfter: undefined }), '/services/T0/secret?a=b', NOW_MS),
-  ).toMatchObject({
+  expect(verdictOf(succeeded({ status: 404, text, retryAfter: undefined }), SENT, NOW_MS)).toMatchObject({
     reason,
   });
 });
 
 it('only a failed connection counts against the host', () => {
-  expect(verdictOf(failed({ reason: 'x', stage: 'connection' }), '/', NOW_MS)).toMatchObject({ down: 'host' });
-  expect(verdictOf(failed({ reason: 'x', stage: 'call' }), '/', NOW_MS)).toMatchObject({ down: 'url' });
+  expect(verdictOf(failed({ reason: 'x', stage: 'connection' }), SENT, NOW_MS)).toMatchObject({ down: 'host' });
+  expect(verdictOf(failed({ reason: 'x', stage: 'call' }), SENT, NOW_MS)).toMatchObject({ down: 'url' });
 });

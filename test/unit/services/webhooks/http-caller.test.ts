@@ -6,6 +6,7 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
 import { type HttpAddress, parseEndpoint } from '../../../../src/service-definitions/shovel/http-address.ts';
 import { checkedWith } from '../../../../src/services/dial/dial.ts';
+import { ANSWER_TEXT_BYTES } from '../../../../src/services/webhooks/answers.ts';
 import { HttpCaller, type HttpCallerDependencies } from '../../../../src/services/webhooks/http-caller.ts';
 import { WebhookHosts } from '../../../../src/services/webhooks/webhook-hosts.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
@@ -34,12 +35,12 @@ function callerOf(entries: readonly string[], more: Partial<HttpCallerDependenci
     ...more,
   });
   callers.push(caller);
-  return (url: string, headers = {}) =>
+  return (url: string, headers = {}, body = new Uint8Array([97])) =>
     caller
       .call({
         address: addressOf(url),
-        headers: { 'content-length': '1', ...headers },
-        body: [new Uint8Array([97])],
+        headers: { 'content-length': `${body.length}`, ...headers },
+        body: [body],
       })
       .then(answer => (answer.ok ? answer.value : answer.error));
 }
@@ -139,16 +140,26 @@ it('a connection that the endpoint has closed in the meantime is no failure', as
   expect(calls).toBe(20);
 });
 
-it('the status counts although the answer breaks off, and a long answer is not read to its end', async () => {
+it('reads a long answer to its end, and counts no status of one that breaks off or does not end', async () => {
   const url = await serve((request, response) => {
-    response.writeHead(request.url === '/long' ? 500 : 200, { 'content-length': 10_000_000 });
-    response.write('x'.repeat(100_000), () => {
-      if (request.url !== '/long') response.destroy();
+    response.write('x'.repeat(10_000_000), () => {
+      if (request.url === '/long') response.end();
+      if (request.url === '/broken') response.destroy();
     });
   });
   const call = callerOf(['127.0.0.1']);
-  expect(await call(url)).toMatchObject({ status: 200 });
-  expect(await call(`${url}/long`)).toMatchObject({ status: 500 });
+  expect(await call(`${url}/long`)).toMatchObject({ status: 200, text: 'x'.repeat(ANSWER_TEXT_BYTES) });
+  expect(await call(`${url}/broken`)).toEqual({ stage: 'call', reason: 'the connection was closed during the answer' });
+  expect(await callerOf(['127.0.0.1'], { timeoutMs: 1_000 })(`${url}/endless`)).toMatchObject({
+    stage: 'call',
+    reason: expect.stringContaining('answer within 1 s'),
+  });
+});
+
+it.each([false, true])('counts the answer of an endpoint that has not read the request; TLS: %s', async isSecured => {
+  const url = await serve(({ socket }, response) => response.end('early', () => socket.destroy()), isSecured);
+  const [call, body] = [callerOf(['127.0.0.1']), new Uint8Array(20_000_000)];
+  for (let i = 0; i < 5; i++) expect(await call(url, {}, body)).toMatchObject({ status: 200, text: 'early' });
 });
 
 it('repeats a call once, on a new connection, if the endpoint closes a connection at its reuse', async () => {
