@@ -72,10 +72,6 @@ export const HEADINGS: Readonly<Record<string, Files>> = {
 
 const FILES: Files = Object.assign({}, ...Object.values(HEADINGS));
 
-/** First words of released commands that have another one today. */
-export const COMMAND_ALIASES: Readonly<Record<string, string>> = { jobs: 'tasks' };
-const wordOf = (word: string): string => (Object.hasOwn(COMMAND_ALIASES, word) ? COMMAND_ALIASES[word]! : word);
-
 /** Returns all commands in the order of `warren help`. */
 export async function allCommands(): Promise<readonly Command[]> {
   return (await Promise.all(Object.values(FILES).map(load => load()))).flat();
@@ -83,8 +79,7 @@ export async function allCommands(): Promise<readonly Command[]> {
 
 /** Returns the commands that begin with this word. Empty for an unknown word. */
 export async function commandsOf(word: string): Promise<readonly Command[]> {
-  const today = wordOf(word);
-  return Object.hasOwn(FILES, today) ? FILES[today]!() : [];
+  return Object.hasOwn(FILES, word) ? FILES[word]!() : [];
 }
 
 /** Returns the commands of a word that help and completion offer. */
@@ -98,7 +93,7 @@ export const COMMAND_WORDS: readonly string[] = Object.keys(FILES);
 export async function findCommand(
   given: readonly string[],
 ): Promise<{ readonly command: Command; readonly rest: readonly string[] } | undefined> {
-  const first = wordOf(given[0] ?? '');
+  const first = given[0] ?? '';
   const commands = await commandsOf(first);
   for (const words of [2, 1]) {
     const name = [first, ...given.slice(1, words)].join(' ');

@@ -13,7 +13,7 @@ export async function runCommand(given: readonly string[]): Promise<number> {
   const [first, ...rest] = given;
   if (first === undefined || first === '--help') return help([]);
   if (first === 'help') return help(rest);
-  // For the Helm chart's check before an upgrade. Releases up to 0.8.0 print their number instead.
+  // For the Helm chart's check before an upgrade.
   if (first === 'version' && rest[0] === '--behaviour') return printed(`${NEWEST_VERSION}\n`);
   if (first === 'version' || first === '--version') return printed(`${VERSION}\n`);
   if (first === 'rabbitmq-server') {
@@ -41,7 +41,7 @@ export async function runCommand(given: readonly string[]): Promise<number> {
   } catch (error) {
     if (error instanceof AdminError) {
       const { adviceOn } = await import('./lib/admin-client.ts');
-      return complain(adviceOn(error, command.name, parsed.value.flags));
+      return complain(adviceOn(error, parsed.value.flags));
     }
     if (error instanceof WrongInput || isSystemError(error)) return complain(error.message);
     throw error;

@@ -186,7 +186,7 @@ export type Challenge = Message<"warren.node.v1.Challenge"> & {
   proof: Uint8Array;
 
   /**
-   * The same with the second secret, if the node has one. Release 0.5.0 ignores it.
+   * The same with the second secret, if the node has one.
    *
    * @generated from field: bytes second_proof = 3;
    */
@@ -257,7 +257,7 @@ export type Refusal = Message<"warren.node.v1.Refusal"> & {
   final: boolean;
 
   /**
-   * The name of the called node, if it refuses before its hello. Empty in earlier releases.
+   * The name of the called node, if it refuses before its hello.
    *
    * @generated from field: string node_name = 3;
    */

@@ -246,7 +246,7 @@ it('closes the port for streams when their plugin is disabled, or says what keep
   });
 });
 
-it('succeeds with a warning if it cannot remove a plugin from a read-only enabled_plugins', async () => {
+it('fails if it cannot change a read-only enabled_plugins', async () => {
   // Another user must read the file, whatever TMPDIR and the umask are.
   const directory = mkdtempSync('/tmp/warren-plugins-');
   onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -256,8 +256,8 @@ it('succeeds with a warning if it cannot remove a plugin from a read-only enable
   chmodSync(file, 0o444);
   const env = { WARREN_RABBITMQ_DIRECTORY: directory };
   expect(await run('rabbitmq-plugins disable rabbitmq_stream', env, { asUser: true })).toMatchObject({
-    status: 0,
-    err: expect.stringContaining('Warning: still enabled: rabbitmq_stream (EACCES'),
+    status: 70,
+    err: expect.stringContaining('EACCES'),
   });
   expect(await run('rabbitmq-plugins enable rabbitmq_event_exchange', env, { asUser: true })).toMatchObject({
     status: 70,

@@ -342,9 +342,9 @@ describe('a task', () => {
     await channel.waitForConfirms();
     const begun = await runWarren(cluster, 'messages', 'move', 'parked', 'print', '--rate', '1', '--no-wait');
     const id = begun.out.trim();
-    expect((await runWarren(cluster, 'jobs', 'stop', id)).code).toBe(0);
+    expect((await runWarren(cluster, 'tasks', 'stop', id)).code).toBe(0);
     await ended(id);
-    const { out } = await runWarren(cluster, 'jobs', 'list', '--json');
+    const { out } = await runWarren(cluster, 'tasks', 'list', '--json');
     expect((JSON.parse(out) as TaskRow[]).find(task => task.id === id)).toMatchObject({
       kind: 'move',
       queue: 'parked',

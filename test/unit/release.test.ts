@@ -26,7 +26,7 @@ const TABLES: Readonly<Record<string, string>> = {
   'messages peek': 'position, ready, deliveries, exchange, routingKey, headers, bytes, body',
   'messages find': 'position, ready, deliveries, exchange, routingKey, headers, bytes, body',
   'messages history': 'offset, time, exchange, routingKey, headers, bytes, body',
-  'jobs list': 'id, kind, queue, to, state, done, total, node, started, reason',
+  'tasks list': 'id, kind, queue, to, state, done, total, node, started, reason',
   'delays list': 'id, due, routingKey, messageId, bytes',
   'users list': 'name, tags, hasPassword, maxConnections, maxChannels',
   'vhosts list': 'name, description, tags, maxConnections, maxQueues, state',

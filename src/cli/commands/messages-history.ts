@@ -75,7 +75,7 @@ const replay = (given: Given): Promise<number> =>
     return runBulk(client, given, {
       operation: 'replay',
       path,
-      request: await filterFields(client, given, REPLAY_FLAGS),
+      request: filterFields(given, REPLAY_FLAGS),
     });
   });
 
@@ -102,7 +102,7 @@ export const HISTORY_COMMANDS: readonly Command[] = [
         flags,
       } = given;
       const path = at('warren/queues/:vhost/:queue/history', vhostIn(flags), queue!);
-      const choice = await filterFields(client, given, HISTORY_FLAGS);
+      const choice = filterFields(given, HISTORY_FLAGS);
       yield* shownPages<Message>(flags, page => client.api('POST', path, { ...choice, ...page }));
     },
   }),

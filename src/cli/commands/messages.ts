@@ -29,7 +29,7 @@ const pagesOf = (client: AdminClient, { positionals: [queue], flags }: Given) =>
 async function* foundIn(client: AdminClient, given: Given): AsyncGenerator<ListedPage<Message>> {
   const { positionals, flags } = given;
   const path = at('warren/queues/:vhost/:queue/find', vhostIn(flags), positionals[0]!);
-  const search = await filterFields(client, given, SEARCH_FLAGS);
+  const search = filterFields(given, SEARCH_FLAGS);
   let [found, doubts] = [0, NO_DOUBTS];
   const pages = shownPages<Message>(flags, async asked => {
     const answer = await client.api('POST', path, { ...search, ...asked });
@@ -95,7 +95,7 @@ const ROUTES = {
 const run = (operation: keyof typeof ROUTES, specs: Flags, given: Given, more: object = {}): Promise<number> =>
   withAdmin(given.flags, async client => {
     const path = at(ROUTES[operation], vhostIn(given.flags), given.positionals[0]!);
-    const fields = await filterFields(client, given, specs, operation === 'delete' ? 'deletes' : 'says');
+    const fields = filterFields(given, specs, operation === 'delete' ? 'deletes' : 'says');
     return runBulk(client, given, { operation, path, request: { ...fields, ...more }, ifNone: unknownReason(given) });
   });
 

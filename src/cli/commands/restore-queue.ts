@@ -34,7 +34,7 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
   const target = { vhost, queue: to, singleQueue: { digest: hash.digest(), again: flags.has('again') } };
   const lives = new NewLives(flags.has('repeat-steps'));
   async function* requests() {
-    // The first answer shows that the node knows this kind of restore, and that the queue exists.
+    // The first answer shows that the queue exists.
     yield target;
     for await (const { kind, bytes } of backup.records()) {
       const messages = kind === 'messages' ? messagesOf(fromBinary(StoreMessagesRequestSchema, bytes)) : [];
@@ -45,8 +45,6 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
     let [stored, refused, skipped] = [0, 0, 0];
     await withProgress(async show => {
       for await (const answer of client.converse('storeMessages', requests())) {
-        if (answer.skipped === undefined)
-          throw new WrongInput('--queue needs a node of Warren 0.6.0 or later; nothing was changed');
         stored += Number(answer.messageCount);
         refused += Number(answer.refused);
         skipped += Number(answer.skipped);

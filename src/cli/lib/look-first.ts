@@ -1,4 +1,3 @@
-import { status } from '@grpc/grpc-js';
 import {
   addedCounts,
   type BulkOperation,
@@ -75,39 +74,30 @@ function show(operation: BulkOperation, counts: Counts, withFilter: boolean): vo
   for (const text of [...warnings, ...(operation === 'replay' ? replayWarnings(counts) : []), ...left]) complain(text);
 }
 
-/**
- * Runs the dry run page by page, and returns the totals. If the node lacks the dry run (release 1.0.0), this function throws with
- * `--dry-run`, and otherwise returns undefined, so that the operation runs without a preview.
- */
-async function lookAt(client: AdminClient, given: Given, command: BulkCommand): Promise<Counts | undefined> {
+/** Runs the dry run page by page, and returns the totals. */
+async function lookAt(client: AdminClient, given: Given, command: BulkCommand): Promise<Counts> {
   const { operation, request } = command;
   const place = [vhostIn(given.flags), given.positionals[0]!] as const;
   let [counts, after]: [Counts, (string | number | undefined)?] = [{ messages: 0 }];
-  try {
-    do {
-      const count = typeof request.count === 'number' ? request.count - counts.messages : undefined;
-      const page: Fields = { ...withFixedTimes(request, counts), after };
-      const answer =
-        operation === 'replay'
-          ? await client.api('POST', at('warren/queues/:vhost/:queue/replay', ...place), {
-              ...page,
-              dry_run: true,
-              details: true,
-            })
-          : await client.api('POST', at('warren/queues/:vhost/:queue/dry-run', ...place), {
-              ...page,
-              operation,
-              count,
-            });
-      assert('messages' in answer, 'a dry run has started a replay');
-      counts = addedCounts(counts, answer);
-      after = answer.next;
-    } while (after !== undefined);
-  } catch (error) {
-    if (error instanceof AdminError && error.code === status.UNIMPLEMENTED && !given.flags.has('dry-run'))
-      return undefined;
-    throw error;
-  }
+  do {
+    const count = typeof request.count === 'number' ? request.count - counts.messages : undefined;
+    const page: Fields = { ...withFixedTimes(request, counts), after };
+    const answer =
+      operation === 'replay'
+        ? await client.api('POST', at('warren/queues/:vhost/:queue/replay', ...place), {
+            ...page,
+            dry_run: true,
+            details: true,
+          })
+        : await client.api('POST', at('warren/queues/:vhost/:queue/dry-run', ...place), {
+            ...page,
+            operation,
+            count,
+          });
+    assert('messages' in answer, 'a dry run has started a replay');
+    counts = addedCounts(counts, answer);
+    after = answer.next;
+  } while (after !== undefined);
   return counts;
 }
 

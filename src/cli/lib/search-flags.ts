@@ -1,14 +1,9 @@
-import { status } from '@grpc/grpc-js';
 import { QUEUED_JOB_STATES } from '../../http-api/job-states.ts';
-import { at } from '../../http-api/paths.ts';
-import type { AdminClient } from './admin-client.ts';
 import { AdminError } from './admin-error.ts';
 import { type Given, REPEATED, splitOnce } from './arguments.ts';
-import { warnOfRepeat } from './command.ts';
 import { durationMs, type Reader } from './duration.ts';
 import { asText, type Flags, fieldsIn } from './request-fields.ts';
 import { timeMs } from './time-flag.ts';
-import { vhostIn } from './vhost-option.ts';
 
 type Fields = Record<string, unknown>;
 
@@ -102,41 +97,13 @@ function headersIn(_: string, given: string): Record<string, string | readonly s
   return Object.fromEntries([...wanted].map(([name, values]) => [name, values.length === 1 ? values[0]! : values]));
 }
 
-/**
- * Converts the filter options of a command into the fields of an API request. Nodes of release 1.0.0 would ignore the newer fields. So
- * before the cluster is upgraded, `--name` and `--state` throw, and a repeated option keeps only its last value, with a warning.
- */
-export async function filterFields(client: AdminClient, given: Given, specs: Flags, reader?: Reader): Promise<Fields> {
-  const { flags, earlier } = given;
+/** Converts the filter options of a command into the fields of an API request. */
+export function filterFields({ flags, earlier }: Given, specs: Flags, reader?: Reader): Fields {
   const fields = fieldsIn(specs, flags, reader);
   const repeated = specs.filter(({ name, needsAll }) => needsAll && earlier?.has(name));
   const modes = [...flags].filter(([name]) => name === 'part' || name === 'exact');
   const also = repeated.flatMap(({ name }) =>
     earlier!.get(name)!.map(value => fieldsIn(specs, new Map([...modes, [name, value]]), reader)),
   );
-  const headers = Object.entries(fields.where ?? {});
-  const lists = headers.filter(([, values]) => Array.isArray(values));
-  const isNew = (fields.name ?? fields.job_state) !== undefined;
-  if (!isNew && also.length + lists.length === 0) return fields;
-  if (await isUpgraded(client, given)) return { ...fields, ...(also.length > 0 && { also }) };
-  if (isNew) throw new AdminError('--name and --state need a cluster whose upgrade to this release is finished');
-  for (const { name } of repeated) warnOfRepeat(`--${name}`);
-  for (const [name] of lists) warnOfRepeat(`--where ${name}`);
-  return { ...fields, where: Object.fromEntries(headers.map(([name, values]) => [name, [values].flat().at(-1)])) };
+  return { ...fields, ...(also.length > 0 && { also }) };
 }
-
-/**
- * Whether the cluster has finished the upgrade to 1.1.0. The test is a dry run, which older clusters refuse. A refusal for another reason,
- * such as a missing queue, counts as upgraded; the real request then reports that error.
- */
-const isUpgraded = (client: AdminClient, { positionals: [queue], flags }: Given): Promise<boolean> =>
-  client
-    .api('POST', at('warren/queues/:vhost/:queue/dry-run', vhostIn(flags), queue!), { operation: 'retry', count: 1 })
-    .then(
-      () => true,
-      (error: AdminError) => {
-        // If the node has not answered, its release is unknown, so the command fails.
-        if (error.code === status.UNAVAILABLE || error.code === status.CANCELLED) throw error;
-        return error.code !== status.UNIMPLEMENTED && !error.message.endsWith('finish-upgrade');
-      },
-    );

@@ -58,11 +58,7 @@ function writeOptional(node: OwnNode, wanted: readonly string[], active: readonl
   try {
     writeFileSync(path, `[${[...kept, ...added].join(',')}].\n`);
   } catch (error) {
-    const { message } = error as Error;
-    if (added.length > 0) throw new Fault(EXIT.software, `${message}${remedy}`);
-    // Scripts for 0.5.0 disable these plugins with a read-only file, and expect success.
-    node.warnings.push(`still enabled: ${before.filter(name => !kept.includes(name)).join(', ')} (${message})`);
-    return false;
+    throw new Fault(EXIT.software, `${(error as Error).message}${remedy}`);
   }
   return true;
 }

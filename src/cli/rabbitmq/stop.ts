@@ -13,10 +13,10 @@ function openFilesOf(pid: string): (string | undefined)[] {
 
 /** The node is the process that holds the lock of its data directory. A file with its id could outlive it, and name another process. */
 function processOf(dataDir: string): string | undefined {
-  // A node of an earlier release holds only the lock in `level`.
-  const locks = ['lock', 'level'].flatMap(name => attempt(() => realpathSync(join(dataDir, name, 'LOCK'))) ?? []);
+  const lock = attempt(() => realpathSync(join(dataDir, 'lock', 'LOCK')));
+  if (lock === undefined) return undefined;
   const pids = (attempt(() => readdirSync('/proc')) ?? []).filter(name => /^\d+$/.test(name));
-  return pids.find(pid => openFilesOf(pid).some(file => file !== undefined && locks.includes(file)));
+  return pids.find(pid => openFilesOf(pid).includes(lock));
 }
 
 /** Scripts stop the node that they have started with `-detached`, and then start it in the foreground. So the command waits for the end. */

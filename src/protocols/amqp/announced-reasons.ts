@@ -39,7 +39,7 @@ export function resultTag(
 
 /**
  * Stands for the reason of an acknowledgement that is neither a success nor a failure. A client announces it as an empty reason with the
- * type `neutral`, which earlier releases ignore.
+ * type `neutral`.
  */
 export const NEUTRAL = '';
 

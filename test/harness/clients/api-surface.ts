@@ -4,7 +4,7 @@ import { CONSUMER_ARGUMENTS, checkConsumerArguments } from '../../../src/broker/
 import { checkQueueArguments } from '../../../src/broker/arguments/queue-argument-checks.ts';
 import { QUEUE_ARGUMENTS } from '../../../src/broker/arguments/queue-arguments.ts';
 import { exchangeType } from '../../../src/broker/exchange-types/exchange-type.ts';
-import { allCommands, COMMAND_ALIASES, commandsOf } from '../../../src/cli/command-table.ts';
+import { allCommands } from '../../../src/cli/command-table.ts';
 import { toJson } from '../../../src/cli/commands/status.ts';
 import { parseArguments } from '../../../src/cli/lib/arguments.ts';
 import type { Command } from '../../../src/cli/lib/command.ts';
@@ -26,11 +26,7 @@ export interface Surface {
   readonly [name: string]: Surface | string | number | boolean;
 }
 
-/** Commands under their names in earlier releases. */
-const RENAMED = Object.keys(COMMAND_ALIASES).map(async word =>
-  (await commandsOf(word)).map(command => ({ ...command, name: command.name.replace(/^\S+/, word) })),
-);
-const COMMANDS = [...(await allCommands()), ...(await Promise.all(RENAMED)).flat()];
+const COMMANDS = await allCommands();
 
 const named = <Item>(items: Iterable<Item>, entry: (item: Item) => readonly [string, Surface[string]]): Surface =>
   Object.fromEntries([...items].map(entry));

@@ -4,7 +4,6 @@ import { pause, SystemClock } from '../../../lib/clock.ts';
 import { printable } from '../../../lib/printable.ts';
 import { type FailoverReport, type Promotion, promoteDataDirectory } from '../../../node/store/failover.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
-import { AdminError } from '../../lib/admin-error.ts';
 import type { Given } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, inform, print, printLines } from '../../lib/command.ts';
 import { CONFIG_FLAGS } from '../../lib/configuration.ts';
@@ -101,11 +100,7 @@ const switchOver = (standby: string, flags: Flags): Promise<number> =>
   });
 
 async function printDroppingQueues(client: AdminClient): Promise<void> {
-  const preview = await client.api('GET', 'warren/standbys/take-over').catch(error => {
-    // Nodes of 0.5.0 lack the route. The switchover itself reports all other errors.
-    if (!(error instanceof AdminError)) throw error;
-  });
-  const queues = preview?.dropping_queues ?? [];
+  const { dropping_queues: queues } = await client.api('GET', 'warren/standbys/take-over');
   if (queues.length === 0) return;
   const names = queues.map(({ vhost, name, reasons }) => printable(`${name} in ${vhost} (${reasons.join(', ')})`));
   const warning = 'While the switchover waits for consumers, these queues can drop or dead-letter messages:';

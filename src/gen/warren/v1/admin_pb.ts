@@ -1495,7 +1495,7 @@ export type ReadMessagesRequest = Message<"warren.v1.ReadMessagesRequest"> & {
 
   /**
    * If true, no messages are returned, but only the settings that operators have given the queue (`set_by_operator`)
-   * and its deduplication ids (`known_ids`). Nodes of Warren 0.5.0 ignore this field.
+   * and its deduplication ids (`known_ids`).
    *
    * @generated from field: bool without_messages = 4;
    */
@@ -1503,7 +1503,7 @@ export type ReadMessagesRequest = Message<"warren.v1.ReadMessagesRequest"> & {
 
   /**
    * If true, only the messages are returned, without the settings that operators have given the queue
-   * (`set_by_operator`) and its deduplication ids (`known_ids`). Nodes of Warren 0.5.0 ignore this field.
+   * (`set_by_operator`) and its deduplication ids (`known_ids`).
    *
    * @generated from field: bool only_messages = 5;
    */
@@ -1766,7 +1766,7 @@ export type StoreMessagesRequest = Message<"warren.v1.StoreMessagesRequest"> & {
   gap?: BackupGap;
 
   /**
-   * In a backup file, when and from which cluster the backup was made. Nodes ignore it. Since 1.0.0.
+   * In a backup file, when and from which cluster the backup was made. Nodes ignore it.
    *
    * @generated from field: optional warren.v1.BackupOrigin origin = 11;
    */
@@ -1968,7 +1968,7 @@ export type StoreMessagesResponse = Message<"warren.v1.StoreMessagesResponse"> &
 
   /**
    * The number of the request's messages that were skipped, because an earlier call with the same `SingleQueue.digest`
-   * had stored them. It is absent if the request had no `single_queue`, and from nodes of Warren 0.5.0.
+   * had stored them. It is absent if the request had no `single_queue`.
    *
    * @generated from field: optional uint64 skipped = 4;
    */

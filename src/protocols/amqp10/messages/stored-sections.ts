@@ -21,7 +21,7 @@ export interface DataHead {
 }
 
 const NO_HEADS: readonly DataHead[] = [];
-/** Marks the form with `heads`. Annotations are never this long, so earlier releases send the common form of the message. */
+/** Marks the form with `heads`. Annotations are never this long, so the mark cannot be taken for their length. */
 const WITH_HEADS = 0xffff_ffff;
 
 /**

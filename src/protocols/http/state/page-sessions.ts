@@ -21,8 +21,7 @@ export interface SessionContext extends Pick<Management, 'endedSessions'> {
 interface Session {
   readonly id: string;
   readonly user: string;
-  /** Missing in cookies of earlier releases. */
-  readonly origin?: Origin;
+  readonly origin: Origin;
   readonly startedMs: number;
   readonly usedMs: number;
 }
@@ -59,7 +58,7 @@ export class PageSessions {
     const session = this.#read(cookies, place);
     if (session === undefined) return undefined;
     const nowMs = this.#clock.wallMs();
-    const { user, origin = 'stored', usedMs } = session;
+    const { user, origin, usedMs } = session;
     return nowMs - usedMs < RENEW_MS
       ? { user, origin }
       : { user, origin, renewed: this.#text({ ...session, usedMs: nowMs }, place.administration.view) };

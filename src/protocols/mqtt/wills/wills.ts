@@ -202,7 +202,7 @@ function bodyOf({ content, more }: Delivery): Uint8Array {
 /** A client's will in the form that other nodes can read. */
 interface KeptWill {
   readonly clientId: string;
-  /** Undefined for users with tokens, and for clients of nodes of an earlier release. */
+  /** Undefined for users with tokens, and in wills that an earlier release has stored. */
   readonly user?: AbsentClient['user'] | undefined;
   readonly will: Will;
   /** The delay of the will, limited by the session's expiry. */
