@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { generate, generatedFiles } from './generate.ts';
@@ -7,14 +7,11 @@ const root = join(import.meta.dirname, '../..');
 
 /** Paths of generated files that differ from what would be generated now; empty if all is up to date. */
 export function staleGenerated(): string[] {
-  const folder = mkdtempSync(join(tmpdir(), 'warren-gen-'));
-  try {
-    generate(folder);
-    const paths = new Set([...generatedFiles(folder), ...generatedFiles(root)]);
-    return [...paths].filter(path => read(folder, path) !== read(root, path)).sort();
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'warren-gen-'));
+  const folder = temporary.path;
+  generate(folder);
+  const paths = new Set([...generatedFiles(folder), ...generatedFiles(root)]);
+  return [...paths].filter(path => read(folder, path) !== read(root, path)).sort();
 }
 
 function read(folder: string, path: string): string | undefined {

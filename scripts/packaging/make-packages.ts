@@ -1,5 +1,14 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempDisposableSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { COMPLETIONS, layOutDebianPackage } from './debian-package.ts';
@@ -44,39 +53,36 @@ export function makePackages(
   const { version } = JSON.parse(read('package.json')) as { version: string };
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  const work = mkdtempSync(join(tmpdir(), 'warren-packages-'));
-  try {
-    say('building the program and the npm packages');
-    const program = makeNpmPackage(folder, work, version);
-    run(ROOT, 'npm', 'pack', '--silent', '--workspace', 'warren-client', '--pack-destination', folder);
-    addCompletions(program);
-    const mirror = process.env.NODEJS_ORG_MIRROR || OFFICIAL_SITE;
-    const sources = { named, mirror, hashes: ARCHIVE_HASHES, running: process.execPath, work, say };
-    const runtimes = findRuntimes(processors, sources);
-    for (const runtime of runtimes) {
-      const { processor } = runtime;
-      const name = `warren-${version}-linux-${processor}`;
-      say(`packing ${name}.tar.gz with Node.js ${runtime.version}`);
-      const installation = join(work, name);
-      cpSync(program, installation, { recursive: true });
-      addNode(installation, runtime);
-      removeUnused(installation, processor);
-      run(work, 'tar', '--owner=0', '--group=0', '--sort=name', '-czf', join(folder, `${name}.tar.gz`), name);
-      const architecture = PROCESSORS[processor];
-      const tree = join(work, `warren_${version}_${architecture}`);
-      say(`packing ${basename(tree)}.deb`);
-      layOutDebianPackage(tree, { installation, version, architecture });
-      run(work, 'dpkg-deb', '--root-owner-group', '-Zgzip', '--build', tree, folder);
-      rmSync(tree, { recursive: true });
-    }
-    say('writing the list of packages, the wheel and the checksums');
-    writeFileSync(join(folder, `warren-${version}.cdx.json`), json(packageList(runtimes)));
-    const withoutWheel = makeWheel(folder);
-    if (withoutWheel !== undefined) say(withoutWheel);
-    return writeChecksums(folder);
-  } finally {
-    rmSync(work, { recursive: true, force: true });
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'warren-packages-'));
+  const work = temporary.path;
+  say('building the program and the npm packages');
+  const program = makeNpmPackage(folder, work, version);
+  run(ROOT, 'npm', 'pack', '--silent', '--workspace', 'warren-client', '--pack-destination', folder);
+  addCompletions(program);
+  const mirror = process.env.NODEJS_ORG_MIRROR || OFFICIAL_SITE;
+  const sources = { named, mirror, hashes: ARCHIVE_HASHES, running: process.execPath, work, say };
+  const runtimes = findRuntimes(processors, sources);
+  for (const runtime of runtimes) {
+    const { processor } = runtime;
+    const name = `warren-${version}-linux-${processor}`;
+    say(`packing ${name}.tar.gz with Node.js ${runtime.version}`);
+    const installation = join(work, name);
+    cpSync(program, installation, { recursive: true });
+    addNode(installation, runtime);
+    removeUnused(installation, processor);
+    run(work, 'tar', '--owner=0', '--group=0', '--sort=name', '-czf', join(folder, `${name}.tar.gz`), name);
+    const architecture = PROCESSORS[processor];
+    const tree = join(work, `warren_${version}_${architecture}`);
+    say(`packing ${basename(tree)}.deb`);
+    layOutDebianPackage(tree, { installation, version, architecture });
+    run(work, 'dpkg-deb', '--root-owner-group', '-Zgzip', '--build', tree, folder);
+    rmSync(tree, { recursive: true });
   }
+  say('writing the list of packages, the wheel and the checksums');
+  writeFileSync(join(folder, `warren-${version}.cdx.json`), json(packageList(runtimes)));
+  const withoutWheel = makeWheel(folder);
+  if (withoutWheel !== undefined) say(withoutWheel);
+  return writeChecksums(folder);
 }
 
 /** Returns the directory of the package, with its dependencies. */

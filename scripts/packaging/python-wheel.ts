@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -15,15 +15,12 @@ export function makeWheel(folder: string, pythons: readonly string[] = PYTHONS):
   const python = offline ?? pythons.find(python => has(python, 'pip'));
   if (python === undefined) return 'The wheel for Celery is left out: Python 3 with pip is missing.';
   // The build writes into the folder of the sources.
-  const copy = mkdtempSync(join(tmpdir(), 'warren-wheel-'));
-  try {
-    cpSync(PACKAGE, copy, { recursive: true });
-    const words = ['-m', 'pip', 'wheel', '--quiet', '--no-deps', '--wheel-dir', folder, copy];
-    const { status, stderr } = spawnSync(python, offline ? [...words, '--no-build-isolation', '--no-index'] : words);
-    if (status === 0) return undefined;
-    if (offline) throw new Error(`the wheel for Celery could not be built: ${stderr}`);
-    return `The wheel for Celery is left out: Python's setuptools and wheel are missing, and pip says: ${stderr}`;
-  } finally {
-    rmSync(copy, { recursive: true, force: true });
-  }
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'warren-wheel-'));
+  const copy = temporary.path;
+  cpSync(PACKAGE, copy, { recursive: true });
+  const words = ['-m', 'pip', 'wheel', '--quiet', '--no-deps', '--wheel-dir', folder, copy];
+  const { status, stderr } = spawnSync(python, offline ? [...words, '--no-build-isolation', '--no-index'] : words);
+  if (status === 0) return undefined;
+  if (offline) throw new Error(`the wheel for Celery could not be built: ${stderr}`);
+  return `The wheel for Celery is left out: Python's setuptools and wheel are missing, and pip says: ${stderr}`;
 }

@@ -3,7 +3,6 @@ import { accessNotes, auditBindings, auditChanges } from '../broker/audit/change
 import { type Asked, type AskLeader, LEADER_QUESTIONS } from '../broker/operators/leader-questions.ts';
 import { VHOST_SETTINGS } from '../broker/policies/vhost-settings.ts';
 import { queueNameOfHistory } from '../broker/topology/history-queues.ts';
-import { getOrCreate } from '../lib/maps.ts';
 import { auditedWork } from './cluster-work.ts';
 import type { ManagementDependencies } from './management.ts';
 import { NOT_SHOWN } from './parameters/parameter-administration.ts';
@@ -34,7 +33,7 @@ const auditedAsk =
     for (const { source = of } of rows) {
       const { vhost = '', name: queue = '' } = source;
       const create = () => ({ vhost, object: queueNameOfHistory(queue) ?? queue, messages: 0 });
-      getOrCreate(read, JSON.stringify([vhost, queue]), create).messages++;
+      read.getOrInsertComputed(JSON.stringify([vhost, queue]), create).messages++;
     }
     for (const event of read.values()) by.did({ event: 'messages.read', ...event });
     return answer;

@@ -247,13 +247,11 @@ export function utf8Encode(value: string): Uint8Array {
 
 /** Decodes UTF-8. Other bytes are kept as surrogates, so that `utf8Encode` restores a client's text unchanged. */
 export function utf8Decode(bytes: Uint8Array): string {
-  // `TextDecoder` refuses views of a `SharedArrayBuffer`.
-  const plain = bytes.buffer instanceof ArrayBuffer ? (bytes as Uint8Array<ArrayBuffer>) : bytes.slice();
-  const text = decoder.decode(plain);
-  return text.includes(REPLACEMENT) ? decodeEscaped(plain) : text;
+  const text = decoder.decode(bytes);
+  return text.includes(REPLACEMENT) ? decodeEscaped(bytes) : text;
 }
 
-function decodeEscaped(bytes: Uint8Array<ArrayBuffer>): string {
+function decodeEscaped(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length;) {
     const length = sequenceLength(bytes[at]!);
@@ -292,7 +290,7 @@ export function bytesEqual(a: Uint8Array, b: Uint8Array): boolean {
   return true;
 }
 
-/** Copies the parts into new memory, one after the other. */
+/** Copies the parts into memory of their own. `Buffer.concat` is faster, but a result that is kept would keep its whole pool. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
   let at = 0;

@@ -1,13 +1,3 @@
-/** Returns the value of this key. If there is none, creates it. */
-export function getOrCreate<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value): Value {
-  let value = map.get(key);
-  if (value === undefined) {
-    value = create();
-    map.set(key, value);
-  }
-  return value;
-}
-
 /** Combines the elements with the same key, in the order in which the keys come first. */
 export function mergeByKey<Value>(
   all: Iterable<Value>,

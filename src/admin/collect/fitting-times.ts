@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { TRACK_MS_MAX } from '../../queue/commands/limits.ts';
 import type { Kept, KeptPast } from '../../queue/views/kept-past.ts';
 
@@ -20,7 +19,7 @@ const UNBUNDLED_MAX = 10_000;
  */
 export function fittingTimes(pasts: readonly KeptPast[], roomBytes: number): Map<Kept, number> {
   const byVhost = new Map<string, KeptPast[]>();
-  for (const past of pasts) getOrCreate(byVhost, past.memory.vhost, () => []).push(past);
+  for (const past of pasts) byVhost.getOrInsertComputed(past.memory.vhost, () => []).push(past);
   const needOf = (past: KeptPast): number => bytesFor(past, TRACK_MS_MAX);
   const vhostBytes = shareOf(
     Array.from(byVhost.values(), queues => sum(queues, needOf)),

@@ -2,7 +2,6 @@ import type { NodeStart } from '../../broker/records/topology-records.ts';
 import type { HoldingConnection, OwnConsumer } from '../../broker/session/listing/client-listing.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ConsumerId, NodeId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 
 /** A consumer as its queue knows it. */
 export interface ConsumerAddress extends NodeStart {
@@ -28,7 +27,7 @@ export class Holders {
   async of(places: readonly ConsumerAddress[]): Promise<(place: ConsumerAddress) => HoldingConnection | undefined> {
     const byNode = new Map<NodeId, OwnConsumer[]>();
     for (const { node, incarnation, consumer } of places)
-      getOrCreate(byNode, node, () => []).push({ incarnation, consumer });
+      byNode.getOrInsertComputed(node, () => []).push({ incarnation, consumer });
     const answers = [...byNode].map(async ([node, consumers]) => {
       const answer = await this.#node.calls.call(node, 'holders', consumers);
       return [node, new Map((answer ?? []) as OwnHolders)] as const;

@@ -1,5 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
-
 /** Ids, numbers and similar texts that differ between many names. */
 const SERIAL = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?<=\bgen-).+|[0-9a-f]{8,}|\d+/gi;
 /** A part of a name with its separator, such as `payments.`. */
@@ -90,7 +88,7 @@ async function groupedBy<Id>(
   const groups = new Map<string, Id[]>();
   for (const id of ids) {
     await pause();
-    getOrCreate(groups, keyOf(id), () => []).push(id);
+    groups.getOrInsertComputed(keyOf(id), () => []).push(id);
   }
   return groups;
 }

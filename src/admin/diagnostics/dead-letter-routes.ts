@@ -3,7 +3,6 @@ import { deadLetterQueues } from '../../broker/operators/dead-letter-queues.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { ERROR_SUFFIX } from '../../message/masstransit.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
 
@@ -63,7 +62,7 @@ export class DeadLetterRoutes {
     for (const { queues, target } of await this.#givingQueues()) {
       if (++steps % STEPS_PER_TURN === 0) await nextTurn();
       const ends = deadLetterQueues(this.#deps.gateway, queues[0]!.vhost, target);
-      for (const end of ends) getOrCreate(sources, end, () => []).push(queues);
+      for (const end of ends) sources.getOrInsertComputed(end, () => []).push(queues);
       for (const queue of queues) if (ends.some(({ id }) => id !== queue.id)) givesOn.add(queue.id);
     }
     const { topology } = this.#deps.gateway;
@@ -72,7 +71,7 @@ export class DeadLetterRoutes {
       // MassTransit sends failed messages itself, through an exchange with the name of its error queue.
       if (!end.name.endsWith(ERROR_SUFFIX) || topology.exchange(end.vhost, end.name) === undefined) continue;
       const source = topology.queue(end.vhost, end.name.slice(0, -ERROR_SUFFIX.length));
-      getOrCreate(sources, end, () => []).push(source === undefined ? [] : [source]);
+      sources.getOrInsertComputed(end, () => []).push(source === undefined ? [] : [source]);
     }
     return { sources, givesOn };
   }
@@ -87,7 +86,7 @@ export class DeadLetterRoutes {
       const { deadLetter: target } = gateway.settings.of(queue);
       if (target === undefined) continue;
       const way = JSON.stringify([queue.vhost, target.exchange, target.routingKey]);
-      getOrCreate(found, way, () => ({ queues: [], target })).queues.push(queue);
+      found.getOrInsertComputed(way, () => ({ queues: [], target })).queues.push(queue);
     }
     return found.values();
   }

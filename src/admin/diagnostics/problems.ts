@@ -16,7 +16,6 @@ import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { awaitedText, type NodeStop, workersText } from '../../broker/session/listing/node-stop.ts';
 import type { Finding } from '../../http-api/topology.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { WaitingSchedules } from '../../service-definitions/schedule/progress.ts';
 import type { MoveInProgress } from '../../service-definitions/shovel/move.ts';
 import type { FailedJobs } from './failed-jobs.ts';
@@ -255,7 +254,7 @@ const FAILED_QUEUES_LISTED_MAX = 5;
 /** Each virtual host has its own warning, because users may see the queues of some virtual hosts only. */
 function ofFailedJobs({ failedJobs = [] }: Facts): Problem[] {
   const vhosts = new Map<string, FailedJobs[]>();
-  for (const one of failedJobs) getOrCreate(vhosts, one.vhost, () => []).push(one);
+  for (const one of failedJobs) vhosts.getOrInsertComputed(one.vhost, () => []).push(one);
   return [...vhosts].map(([vhost, queues]) => {
     const sorted = queues.sort((a, b) => b.count + b.unread - a.count - a.unread);
     const count = sorted.reduce((sum, one) => sum + one.count + one.unread, 0);
@@ -356,7 +355,7 @@ function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Genera
 /** Returns the list of names for each virtual host, with its first name. */
 function byVhost(objects: readonly QueueInVhost[]) {
   const vhosts = new Map<string, string[]>();
-  for (const { vhost, name } of objects) getOrCreate(vhosts, vhost, () => []).push(name);
+  for (const { vhost, name } of objects) vhosts.getOrInsertComputed(vhost, () => []).push(name);
   return [...vhosts].map(([vhost, names]) => {
     const more = names.length > LOST_LISTED_MAX ? ` and ${formatCount(names.length - LOST_LISTED_MAX)} more` : '';
     const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;

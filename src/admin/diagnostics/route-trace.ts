@@ -14,7 +14,6 @@ import {
 import type { RouteHop } from '../../broker/routing/tracing-collector.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import type { RouteEnd, RouteStep, RouteTrace } from '../../http-api/topology.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { copiesOf, delayMsOf } from '../../message/delay-header.ts';
 import type { FieldTable } from '../../message/field-table.ts';
@@ -93,7 +92,7 @@ class Explainer {
   constructor(gateway: Gateway, message: Routable, hops: readonly RouteHop[]) {
     this.#gateway = gateway;
     this.#message = message;
-    for (const hop of hops) getOrCreate(this.#hops, hop.from, () => []).push(hop);
+    for (const hop of hops) this.#hops.getOrInsertComputed(hop.from, () => []).push(hop);
   }
 
   /** Returns the steps of the first exchange, then those of each following exchange. */

@@ -9,7 +9,6 @@ import {
   type QueueRecord,
 } from '../../broker/records/topology-records.ts';
 import { queueKind } from '../../broker/session/listing/traffic.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
 import { alike, patternOf } from './alike.ts';
 
@@ -110,7 +109,7 @@ export async function topologyGraph(
     await pause();
     if (way === undefined) continue;
     const noted = note(ways, way);
-    getOrCreate(back, way.to, () => new Map()).set(`${way.kind} ${way.from}`, noted);
+    back.getOrInsertComputed(way.to, () => new Map()).set(`${way.kind} ${way.from}`, noted);
   }
   if (around !== undefined && !isThere(around)) return undefined;
   const nextOf = (id: GraphId): GraphId[] => Array.from(ways.get(id)?.values() ?? [], ({ to }) => to);
@@ -183,7 +182,13 @@ function join(
   { kind, keys, count }: MergedEdges,
 ): void {
   if (to === undefined) return;
-  const joined = getOrCreate(leaving, `${kind} ${to}`, () => ({ from, to, kind, keys: new Set<string>(), count: 0 }));
+  const joined = leaving.getOrInsertComputed(`${kind} ${to}`, () => ({
+    from,
+    to,
+    kind,
+    keys: new Set<string>(),
+    count: 0,
+  }));
   joined.count += count;
   for (const key of keys) if (joined.keys.size <= KEYS_SHOWN) joined.keys.add(key);
 }
@@ -261,8 +266,14 @@ function endOf(topology: ClusterGateway['topology'], { destination }: BindingRec
 }
 
 function note(all: Map<GraphId, Map<string, MergedEdges>>, { from, to, kind, key }: KeyedEdge): MergedEdges {
-  const leaving = getOrCreate(all, from, () => new Map<string, MergedEdges>());
-  const ways = getOrCreate(leaving, `${kind} ${to}`, () => ({ from, to, kind, keys: new Set<string>(), count: 0 }));
+  const leaving = all.getOrInsertComputed(from, () => new Map<string, MergedEdges>());
+  const ways = leaving.getOrInsertComputed(`${kind} ${to}`, () => ({
+    from,
+    to,
+    kind,
+    keys: new Set<string>(),
+    count: 0,
+  }));
   ways.count++;
   if (key !== '' && ways.keys.size <= KEYS_SHOWN) ways.keys.add(key);
   return ways;

@@ -10,7 +10,6 @@ import { isCeleryBroadcast, isCeleryDelayQueue } from '../../broker/topology/cel
 import type { WorkQueue } from '../../http-api/work-queues.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
 import { bindingRowsOfQueue } from '../lists/topology-rows.ts';
 import type { Messages } from '../messages/messages.ts';
@@ -172,7 +171,7 @@ export class WorkQueues {
     const endsOf = new Map<readonly QueueRecord[], QueueRecord[]>();
     for (const end of await this.#withoutWorkers(await failed.ends(), sources)) {
       sourcesOf.set(end.id, []);
-      for (const queues of sources.get(end) ?? []) getOrCreate(endsOf, queues, () => []).push(end);
+      for (const queues of sources.get(end) ?? []) endsOf.getOrInsertComputed(queues, () => []).push(end);
     }
     const deadLetterQueueOf = new Map<QueueId, QueueRecord>();
     let steps = 0;

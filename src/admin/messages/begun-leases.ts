@@ -6,7 +6,6 @@
 import type { Result } from '../../broker/port/broker.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { succeeded } from '../../lib/result.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 
@@ -32,7 +31,7 @@ export class BegunLeases {
       this.#byQueue.clear();
       this.#untilMs = nowMs + SHARED_MS;
     }
-    return getOrCreate(this.#byQueue, queue.id, () => this.#ask(queue));
+    return this.#byQueue.getOrInsertComputed(queue.id, () => this.#ask(queue));
   }
 
   async #ask(queue: QueueRecord): Ids {

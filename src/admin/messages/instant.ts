@@ -12,14 +12,12 @@ export interface Instant {
 export function parseInstant(text: string): Instant | undefined {
   const { date, time = '00:00', zone } = FORM.exec(text)?.groups ?? {};
   if (date === undefined) return undefined;
-  const asIf = new Date(`${date}T${time}Z`);
-  // JavaScript moves an impossible date to the next month.
-  if (Number.isNaN(asIf.getTime()) || !asIf.toISOString().startsWith(date)) return undefined;
-  const offset =
-    zone
-      ?.toUpperCase()
-      .replace('UTC', 'Z')
-      .replace(/(\d\d)(\d\d)$/, '$1:$2') ?? '';
-  const ms = new Date(`${date}T${time}${offset}`).getTime();
-  return Number.isNaN(ms) ? undefined : { ms, hasZone: zone !== undefined };
+  try {
+    const plain = Temporal.PlainDateTime.from(`${date}T${time}`);
+    // `Date` knows the machine's zone. `Temporal.Now` takes a zone without a name, such as `TZ=UTC-3`, for UTC.
+    if (zone === undefined) return { ms: new Date(plain.toString()).getTime(), hasZone: false };
+    return { ms: plain.toZonedDateTime(zone.replace(/z/i, 'UTC')).epochMilliseconds, hasZone: true };
+  } catch {
+    return undefined;
+  }
 }

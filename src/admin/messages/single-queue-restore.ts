@@ -6,7 +6,6 @@ import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { messageGroupsOf } from '../../broker/session/publishing/publish-ids.ts';
 import { RoutePlan } from '../../broker/session/publishing/targets.ts';
 import { digestOf } from '../../lib/digest.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { failed } from '../../lib/result.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import { producerSequenceOf } from '../../message/publish-numbers.ts';
@@ -120,7 +119,7 @@ export class SingleQueueRestore {
   }
 
   #lastNumber(publisher: number): Promise<Result<number>> {
-    return getOrCreate(this.#lastNumbers, publisher, async (): Promise<Result<number>> => {
+    return this.#lastNumbers.getOrInsertComputed(publisher, async (): Promise<Result<number>> => {
       const answer = await leaderAnswer(this.#deps, 'last-publish', this.#queue, { publisher }, TRIES_MAX);
       return answer.ok ? { ok: true, value: answer.value.last?.number ?? 0 } : answer;
     });

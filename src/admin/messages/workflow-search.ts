@@ -3,7 +3,6 @@ import type { MessageSearch } from '../../broker/operators/message-search.ts';
 import type { QueuedMessageRow } from '../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { lastDeathReason } from '../../message/first-life.ts';
 import { jobIdOf } from '../../message/job-id.ts';
 import { CHORD_POLL, chordBodyIds, jobNameOf, workflowPlaceOf } from '../../message/job-name.ts';
@@ -186,7 +185,7 @@ class WorkflowSearch {
   #job(id: string): Job {
     const job = this.#jobs.get(id) ?? { id, messages: [], states: [] };
     if (this.#jobs.has(id)) return job;
-    if (this.#jobs.size < JOBS_MAX) this.#unread.push(getOrCreate(this.#jobs, id, () => job));
+    if (this.#jobs.size < JOBS_MAX) this.#unread.push(this.#jobs.getOrInsertComputed(id, () => job));
     else this.#stops.add(`Jobs are missing: the search has stopped at ${JOBS_MAX} jobs.`);
     return job;
   }

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { CHORD_POLL, type JobName, type WorkflowPlace } from '../../message/job-name.ts';
 import type { QueueStatus } from './message-states.ts';
 
@@ -68,7 +67,7 @@ export function stepsOf(jobs: readonly Job[]): Step[] {
   const inOrder = jobs.toSorted((a, b) => beginningOf(a) - beginningOf(b));
   for (const job of inOrder) {
     const { parent = '' } = job.messages[0] ?? {};
-    getOrCreate(children, ids.has(parent) ? parent : undefined, () => []).push(job);
+    children.getOrInsertComputed(ids.has(parent) ? parent : undefined, () => []).push(job);
   }
   const shownBelow = (id: string | undefined): Job[] =>
     (children.get(id) ?? [])

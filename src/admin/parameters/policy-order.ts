@@ -7,7 +7,6 @@ import { type Parameter, parameterKey } from '../../broker/policies/parameter-re
 import { type Policies, type Selection, selectionOf } from '../../broker/policies/policies.ts';
 import { tableToJson } from '../../broker/records/json-arguments.ts';
 import type { ExchangeRecord, QueueRecord } from '../../broker/records/topology-records.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { type Slices, turnsOf } from '../lists/loop-share.ts';
 import { type EffectDependencies, settingsBy } from './policy-effects.ts';
 import { LOSSES, risksOf } from './policy-losses.ts';
@@ -47,8 +46,8 @@ export async function inSafeOrder<Given extends Parameter>(
   const turns = turnsOf(deps);
   const vhosts = new Map<string, Map<string, Given[]>>();
   for (const policy of policies) {
-    const ofVhost = getOrCreate(vhosts, policy.vhost!, () => new Map<string, Given[]>());
-    getOrCreate(ofVhost, parameterKey(policy), () => []).push(policy);
+    const ofVhost = vhosts.getOrInsertComputed(policy.vhost!, () => new Map<string, Given[]>());
+    ofVhost.getOrInsertComputed(parameterKey(policy), () => []).push(policy);
   }
   const independent: Given[] = [];
   const dependent: Given[] = [];
@@ -127,7 +126,7 @@ async function harmsIn({ gateway }: OrderDependencies, turns: Slices, vhost: str
       policiesWith(() => true),
     );
     const harm: Harm = { keys: changed, of: isSet => harmBy(policiesWith(isSet)) };
-    for (const key of changed) getOrCreate(harms, key, () => []).push(harm);
+    for (const key of changed) harms.getOrInsertComputed(key, () => []).push(harm);
   }
   return harms;
 }

@@ -5,7 +5,6 @@ import { ADDITIVE_POLICY, type Parameter, POLICY } from '../../broker/policies/p
 import { isAmong } from '../../broker/policies/policies.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import type { BrokerError } from '../../broker/port/broker-error.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 import { turnsOf } from '../lists/loop-share.ts';
@@ -115,7 +114,7 @@ export class PolicyPreviews {
   async warningsOf(changes: readonly PolicyChange[], isStepwise = false): Promise<PolicyWarnings> {
     const vhosts = new Map<string, PolicyChange[]>();
     for (const change of changes) {
-      if (faultIn(change) === undefined) getOrCreate(vhosts, change.vhost, () => []).push(change);
+      if (faultIn(change) === undefined) vhosts.getOrInsertComputed(change.vhost, () => []).push(change);
     }
     const effects: Effect[][] = [];
     for (const [vhost, own] of vhosts) effects.push(await effectsOf(this.#deps, vhost, own, isStepwise));

@@ -10,7 +10,6 @@ import { OPERATOR_POLICY, POLICY, POLICY_KINDS } from '../../broker/policies/par
 import { ALTERNATE_EXCHANGE, isAmong, type Selection } from '../../broker/policies/policies.ts';
 import { FEDERATION_SETTING, POLICY_KEYS, settingName } from '../../broker/policies/policy-keys.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 import type { GivenValue } from './explained-settings.ts';
 import type { Effect, Side } from './policy-effects.ts';
@@ -52,7 +51,7 @@ export class PolicyWarningTexts {
     if (kind === 'exchange' && record.name === DEFAULT_EXCHANGE) return;
     for (const note of notesOn(effect)) {
       const key = `${kind} ${record.vhost} ${note.text(ANY)}`;
-      const group = getOrCreate(this.#groups, key, () => ({ note, effect, names: [], messages: 0 }));
+      const group = this.#groups.getOrInsertComputed(key, () => ({ note, effect, names: [], messages: 0 }));
       group.names.push(record.name);
       group.messages += note.messages ?? 0;
     }
@@ -212,7 +211,8 @@ function takenAway(effect: Effect, before: Values, after: Values): Note[] {
   for (const [name, old] of before) {
     if (old.obstacle !== undefined) continue;
     const next = after.get(name);
-    if (next === undefined || next.obstacle !== undefined) getOrCreate(lost, old.origin, () => []).push(keyText(name));
+    if (next === undefined || next.obstacle !== undefined)
+      lost.getOrInsertComputed(old.origin, () => []).push(keyText(name));
     else if (next.text !== old.text && next.origin !== old.origin && old.origin !== OWN) {
       const change = `${keyText(name)} ${next.text} of ${next.origin} instead of ${old.text} of ${old.origin}`;
       notes.push({
@@ -256,7 +256,7 @@ function withoutEffect({ kind, record, after: { matched } }: Effect, selection: 
     const found = after.get(settingName(key)) ?? after.get(settingName(DEAD_LETTER_EXCHANGE))!;
     const isOverridden = found.origin !== origin && found.text !== jsonText(value) && !isStillLimit(key, found, origin);
     const reason = isOverridden ? `${found.origin} takes precedence` : found.obstacle;
-    if (reason !== undefined) getOrCreate(idle, reason, () => []).push(key);
+    if (reason !== undefined) idle.getOrInsertComputed(reason, () => []).push(key);
   }
   return Array.from(idle, ([reason, keys]) => ({
     topic: 'no-effect',

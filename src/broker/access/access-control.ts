@@ -1,5 +1,4 @@
 import { assert, unreachable } from '../../lib/assert.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { failed } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
 import { Pattern } from '../policies/pattern.ts';
@@ -327,7 +326,7 @@ export class AccessControl {
   #indexRecord(key: string, record: AccessRecord): void {
     this.#counts[record.kind]++;
     for (const dependency of dependenciesOf(record))
-      getOrCreate(this.#dependents, dependency, () => new Set()).add(key);
+      this.#dependents.getOrInsertComputed(dependency, () => new Set()).add(key);
   }
 
   #topicPermissionsOf(user: string, vhost: string): TopicPermissionRecord[] {

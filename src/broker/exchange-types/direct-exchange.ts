@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import type { Routable } from '../port/routable.ts';
 import type { BindingRecord } from '../records/topology-records.ts';
 import { DestinationCounts } from './destination-counts.ts';
@@ -18,7 +17,7 @@ class DirectBindings implements ExchangeBindings {
   readonly #byKey = new Map<string, DestinationCounts>();
 
   add(binding: BindingRecord): void {
-    getOrCreate(this.#byKey, binding.routingKey, () => new DestinationCounts()).add(binding.destination);
+    this.#byKey.getOrInsertComputed(binding.routingKey, () => new DestinationCounts()).add(binding.destination);
   }
 
   remove(binding: BindingRecord): void {

@@ -1,5 +1,4 @@
 import { utf8Decode } from '../../lib/bytes.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { INTEGERS } from '../../message/erlang-term.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { sameFieldValue } from '../records/argument-equivalence.ts';
@@ -30,7 +29,7 @@ export class HeaderPatterns {
     const pattern = patternOf(binding);
     const keys = this.#chooseKeys(pattern);
     this.#keys.set(binding.id, keys);
-    for (const key of keys) getOrCreate(this.#byField, key, () => new Map()).set(binding.id, pattern);
+    for (const key of keys) this.#byField.getOrInsertComputed(key, () => new Map()).set(binding.id, pattern);
     if (pattern.fields.length === 0 && !pattern.matchesAny) this.#always.set(binding.id, pattern);
   }
 

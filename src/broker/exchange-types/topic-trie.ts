@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import type { Destination } from '../records/topology-records.ts';
 import { DestinationCounts } from './destination-counts.ts';
 import type { RouteCollector } from './route-collector.ts';
@@ -30,7 +29,8 @@ export class TopicTrie {
 
   add(bindingKey: string, destination: Destination): void {
     let node = this.#root;
-    for (const word of wordsOf(bindingKey)) node = getOrCreate(node.words, word, () => new TopicNode(word === '#'));
+    for (const word of wordsOf(bindingKey))
+      node = node.words.getOrInsertComputed(word, () => new TopicNode(word === '#'));
     node.destinations.add(destination);
   }
 

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { normalizeReason, REASON_BYTES_MAX } from '../../message/failure-reason.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { failureReasonIn, lastDeathOf } from '../../message/first-life.ts';
@@ -76,7 +75,7 @@ export class FailureGroups {
     const reason = said === undefined ? death.reason : this.#normalizedReason(said);
     const group = this.add({ queue: death.queue, reason, atMs: death.atMs, isRetried: false });
     if (said === undefined || said === reason || said.length > REASON_BYTES_MAX || group.reason !== reason) return;
-    const exact = getOrCreate(this.#exact, group, () => new Map<string, number>());
+    const exact = this.#exact.getOrInsertComputed(group, () => new Map<string, number>());
     exact.set(said, (exact.get(said) ?? 0) + 1);
   }
 
@@ -95,14 +94,14 @@ export class FailureGroups {
     if (isOther) this.#countOther(kind);
     const known = isOther ? { ...kind, queue: '', reason: '' } : kind;
     const create = () => ({ ...known, messages: 0, firstMs: undefined, lastMs: undefined });
-    return getOrCreate(this.#groups, isOther ? '' : own, create);
+    return this.#groups.getOrInsertComputed(isOther ? '' : own, create);
   }
 
   #countOther({ queue, reason }: FailureKind): void {
     const kind = { queue, reason: NOT_FAILED.has(reason) ? reason : '' };
     const hasRoom = this.#others.size < GROUPS_MAX || this.#others.has(JSON.stringify(kind));
     const known = hasRoom ? kind : { ...kind, queue: '' };
-    getOrCreate(this.#others, JSON.stringify(known), () => ({ ...known, messages: 0 })).messages++;
+    this.#others.getOrInsertComputed(JSON.stringify(known), () => ({ ...known, messages: 0 })).messages++;
   }
 
   #normalizedReason(said: string): string {

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import {
   bytesOf,
   MEMORY_KINDS,
@@ -43,7 +42,11 @@ export function nodeMemoryOf(queues: Iterable<QueueMemory>): NodeMemory {
   const byName = new Map<string, { vhost: string; name: string; use: typeof use }>();
   for (const queue of queues) {
     const { vhost, name } = queue;
-    const whole = getOrCreate(byName, `${vhost.length} ${vhost}${name}`, () => ({ vhost, name, use: nothing() }));
+    const whole = byName.getOrInsertComputed(`${vhost.length} ${vhost}${name}`, () => ({
+      vhost,
+      name,
+      use: nothing(),
+    }));
     for (const kind of MEMORY_KINDS) {
       use[kind] += queue[kind];
       whole.use[kind] += queue[kind];

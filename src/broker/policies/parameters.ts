@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import type { Result } from '../port/broker.ts';
 import { invalid } from '../port/broker-error.ts';
@@ -216,7 +215,7 @@ export class Parameters {
     this.#unlist(parameters.get(key));
     this.#sorted.splice(placeIn(this.#sorted, parameter), 0, parameter);
     parameters.set(key, parameter);
-    if (isPolicy(parameter)) getOrCreate(this.#policies, parameter.vhost!, () => new Map()).set(key, parameter);
+    if (isPolicy(parameter)) this.#policies.getOrInsertComputed(parameter.vhost!, () => new Map()).set(key, parameter);
   }
 
   #unlist(stored: Parameter | undefined): void {

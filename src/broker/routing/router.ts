@@ -1,5 +1,4 @@
 import type { QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { Random } from '../../lib/random.ts';
 import { DELAY_MAX_MS, delayMsOf, withoutDelay } from '../../message/delay-header.ts';
 import { RouteCollector } from '../exchange-types/route-collector.ts';
@@ -170,7 +169,7 @@ export class Router {
   #delayRoute({ record, delayRoutes }: Exchange, { producerSequence }: Routable): Route {
     const shard = producerSequence && this.#choice.shard(producerSequence, this.#delayShards.all(record.id));
     const create = (): readonly [QueueRecord] => [delayQueue(record, shard ?? this.#delayShards.preferred(record.id))];
-    return getOrCreate(delayRoutes, shard, create);
+    return delayRoutes.getOrInsertComputed(shard, create);
   }
 
   #collectedRoute(): Route {

@@ -10,7 +10,6 @@
  * - Other connections stay until the end, because a job may publish through them.
  */
 
-import { getOrCreate } from '../../lib/maps.ts';
 import type { RunningJobs } from '../session/consuming/awaited-jobs.ts';
 import { connectionName } from '../session/listing/client-listing.ts';
 import type { AwaitedWorker } from '../session/listing/node-stop.ts';
@@ -57,7 +56,8 @@ export class LastJobs {
 function holdBackJobs(all: ReadonlyMap<Connection, readonly RunningJobs[]>, mayClose: boolean): void {
   const byVhost = new Map<string, Set<string>>();
   for (const { request, replyQueues } of all.keys())
-    for (const name of replyQueues.names()) getOrCreate(byVhost, request.vhost, () => new Set<string>()).add(name);
+    for (const name of replyQueues.names())
+      byVhost.getOrInsertComputed(request.vhost, () => new Set<string>()).add(name);
   const mayAsk = ({ queue, count }: RunningJobs): boolean => count > 0 && !byVhost.get(queue.vhost)?.has(queue.name);
   const areForAll = !mayClose && [...all.values()].some(running => running.some(mayAsk));
   for (const [connection, running] of all)

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import type { LoginAudit } from '../audit/login-notes.ts';
 import type { InternalBroker } from '../port/broker.ts';
 
@@ -52,7 +51,7 @@ export class LoginAttempts {
   }
 
   #count(protocol: string, hasSucceeded: boolean): void {
-    const counts = getOrCreate(this.#counts, protocol, () => ({ succeeded: 0, failed: 0 }));
+    const counts = this.#counts.getOrInsertComputed(protocol, () => ({ succeeded: 0, failed: 0 }));
     counts[hasSucceeded ? 'succeeded' : 'failed']++;
   }
 }

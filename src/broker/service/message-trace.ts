@@ -1,5 +1,4 @@
 import { utf8Decode } from '../../lib/bytes.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { type FieldTable, type FieldValue, text } from '../../message/field-table.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../message/properties.ts';
@@ -106,7 +105,7 @@ export class MessageTrace {
     ]);
     const route = gateway.router.routeDelayed(exchange.record.id, routable);
     if (route === undefined || 'code' in route || route.length === 0) return;
-    const session = getOrCreate(this.#sessions, vhost, () => openSession(vhost));
+    const session = this.#sessions.getOrInsertComputed(vhost, () => openSession(vhost));
     const bodyBytes = message.body.reduce((sum, { length }) => sum + length, 0);
     const copy = { ...routable, exchange: TRACE_EXCHANGE, properties: encodeProperties({ headers }) };
     for (const { name } of route) {

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import type { ExchangeRecord } from '../records/topology-records.ts';
 import { alternateExchange } from './declarations.ts';
 import type { Exchange } from './exchange.ts';
@@ -31,7 +30,7 @@ export class Alternates {
     const name = alternateExchange(record) ?? this.#policies.alternateExchange(record);
     exchange.foundAlternate = { name };
     if (name === undefined) return exchange.foundAlternate;
-    getOrCreate(this.#byAlternate, keyOf(record.vhost, name), () => new Set()).add(exchange);
+    this.#byAlternate.getOrInsertComputed(keyOf(record.vhost, name), () => new Set()).add(exchange);
     return exchange.foundAlternate;
   }
 

@@ -1,6 +1,5 @@
 import { assert } from '../../lib/assert.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { isClaim } from '../internal/claim-names.ts';
 import { REPLY_QUEUE_PREFIX } from '../port/names.ts';
 import {
@@ -111,10 +110,13 @@ export class QueueDirectory {
     this.#byId.set(record.id, entry);
     this.#addPartitions(record);
     this.#count(record, 1);
-    getOrCreate(this.#byName, record.vhost, () => new Map<string, QueueEntry>()).set(record.name, entry);
+    this.#byName.getOrInsertComputed(record.vhost, () => new Map<string, QueueEntry>()).set(record.name, entry);
     if (record.home.kind !== 'volatile') return;
-    const byConnection = getOrCreate(this.#byHost, hostKey(record.home), () => new Map<number, Set<QueueEntry>>());
-    getOrCreate(byConnection, connectionOf(record), () => new Set<QueueEntry>()).add(entry);
+    const byConnection = this.#byHost.getOrInsertComputed(
+      hostKey(record.home),
+      () => new Map<number, Set<QueueEntry>>(),
+    );
+    byConnection.getOrInsertComputed(connectionOf(record), () => new Set<QueueEntry>()).add(entry);
   }
 
   #addPartitions(record: QueueRecord): void {

@@ -154,17 +154,13 @@ export interface OpenBackup {
 export async function withBackup<Result>(path: string, work: (backup: OpenBackup) => Promise<Result>): Promise<Result> {
   const name = path === STANDARD ? 'standard input' : path;
   const isFile = path !== STANDARD && (await stat(path)).isFile();
-  const file = isFile ? await open(path, 'r') : await copyOfPipe(path);
-  try {
-    return await work({
-      name,
-      path: isFile ? resolve(path) : name,
-      size: (await file.stat()).size,
-      records: () => recordsIn(file, name),
-    });
-  } finally {
-    await file.close();
-  }
+  await using file = isFile ? await open(path, 'r') : await copyOfPipe(path);
+  return await work({
+    name,
+    path: isFile ? resolve(path) : name,
+    size: (await file.stat()).size,
+    records: () => recordsIn(file, name),
+  });
 }
 
 /** The copy has no name, so no other user can open it, and it ends with the process. */

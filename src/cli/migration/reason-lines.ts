@@ -1,9 +1,8 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { printable } from '../../lib/printable.ts';
 
 /** Returns each reason once, indented, with its items below it. */
 export function reasonLines(rows: readonly { readonly item: string; readonly why: string }[]): string[] {
   const groups = new Map<string, string[]>();
-  for (const { item, why } of rows) getOrCreate(groups, why, () => []).push(item);
+  for (const { item, why } of rows) groups.getOrInsertComputed(why, () => []).push(item);
   return [...groups].flatMap(([why, items]) => [`  ${printable(why)}`, ...items.map(item => `    ${printable(item)}`)]);
 }

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { type Flags, type Given, OPTIONAL, readFlags, usageOf } from './admin-flags.ts';
 import type { AdminOptions } from './admin-options.ts';
 import { cellsOf } from './admin-rows.ts';
@@ -23,7 +22,7 @@ export function secondHelp(): string {
   const groups = new Map<string, string[]>();
   for (const name of [...SECOND_COMMANDS.keys()].sort()) {
     const [group, command] = name.split(' ');
-    getOrCreate(groups, group!, () => []).push(command!);
+    groups.getOrInsertComputed(group!, () => []).push(command!);
   }
   return [...groups].map(([group, commands]) => `  ${group} ${commands.join('|')}`).join('\n');
 }

@@ -12,7 +12,6 @@ import type { Topology } from '../../broker/topology/topology.ts';
 import { assert } from '../../lib/assert.ts';
 import { ByteReader, type ByteWriter } from '../../lib/bytes.ts';
 import { type NodeId, nodeId, queueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { knownVersion, VERSIONS } from '../../lib/versions.ts';
 import { PageTracker, StatePage } from '../../queue/pages/checkpoint-pages.ts';
 import type { CheckpointCut, CheckpointScope, Page, PageKey } from '../../raft/checkpoint.ts';
@@ -268,7 +267,7 @@ export class MetadataPages {
   }
 
   #recordPage(kind: RecordKind, number: number): RecordPage {
-    return getOrCreate(this.#records[kind], number, () => {
+    return this.#records[kind].getOrInsertComputed(number, () => {
       assert(number < 2 ** 32, () => `too many ${kind} were declared`);
       const encode = (out: ByteWriter) => this.#encodeRecords(kind, number, out);
       return { page: new EncodedPage(MetadataPageKind[kind], number, encode), count: 0 };
@@ -311,7 +310,7 @@ export class MetadataPages {
     const encode = (out: ByteWriter): void => {
       for (const record of this.#state.access.inBucket(bucket)) ACCESS_RECORDS.write(out, record);
     };
-    return getOrCreate(this.#access, bucket, () => new EncodedPage(MetadataPageKind.access, bucket, encode));
+    return this.#access.getOrInsertComputed(bucket, () => new EncodedPage(MetadataPageKind.access, bucket, encode));
   }
 
   #readParameters(key: PageKey, reader: ByteReader): void {
@@ -323,12 +322,15 @@ export class MetadataPages {
     const encode = (out: ByteWriter): void => {
       for (const parameter of this.#state.parameters.inBucket(bucket)) parameterLayout.write(out, parameter);
     };
-    return getOrCreate(this.#parameters, bucket, () => new EncodedPage(MetadataPageKind.parameters, bucket, encode));
+    return this.#parameters.getOrInsertComputed(
+      bucket,
+      () => new EncodedPage(MetadataPageKind.parameters, bucket, encode),
+    );
   }
 
   #sessionPage(node: NodeId): StatePage {
     const encode = (out: ByteWriter): void => this.#state.requests.encode(out, node);
-    return getOrCreate(this.#requests, node, () => new EncodedPage(MetadataPageKind.requests, node, encode));
+    return this.#requests.getOrInsertComputed(node, () => new EncodedPage(MetadataPageKind.requests, node, encode));
   }
 }
 

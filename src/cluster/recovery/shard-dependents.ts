@@ -13,7 +13,6 @@ import {
 } from '../../broker/records/topology-records.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
 import type { GroupId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { ShardReader } from '../../queue/shard-reader.ts';
 import type { NameInVhost } from '../../service-definitions/consent/consent.ts';
 import { SCHEDULE, scheduleOf } from '../../service-definitions/schedule/definition.ts';
@@ -90,7 +89,7 @@ function withSources(topology: TopologyView, destinations: readonly Destination[
     const fallback = alternate === undefined ? undefined : topology.exchange(vhost, alternate);
     const next = topology.bindingsOfExchange(vhost, name).map(({ destination }) => destination);
     if (fallback !== undefined) next.push(exchangeDestination(fallback.record.id));
-    for (const destination of next) getOrCreate(sources, destination, () => []).push(exchangeDestination(id));
+    for (const destination of next) sources.getOrInsertComputed(destination, () => []).push(exchangeDestination(id));
   }
   const found = new Set(destinations);
   for (const destination of found) for (const source of sources.get(destination) ?? []) found.add(source);

@@ -9,7 +9,6 @@ import type {
 import { isRestoredQueue } from '../../broker/topology/restored-dead-letters.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { DeadLetterEnd } from '../../queue/commands/commands.ts';
 import { ASIDE_DEAD_LETTERS_MAX, ASIDE_WAYS } from '../../queue/commands/limits.ts';
@@ -321,7 +320,7 @@ export class DeadLetterSender {
     const ways = new Map<number, Probe[]>();
     for (const [refusal, probe] of failed) {
       if (refusal === undefined) continue;
-      getOrCreate(ways, wayOf(refusal), () => []).push(probe);
+      ways.getOrInsertComputed(wayOf(refusal), () => []).push(probe);
     }
     let left = Math.min(ASIDE_DEAD_LETTERS_MAX - aside.size, STEP_MAX);
     for (const [way, probes] of ways) {
@@ -397,7 +396,7 @@ export class DeadLetterSender {
   /** Whether the target has accepted nothing for a time after which dead letters for other targets may pass. */
   #isAside(progress: Progress, to: QueueId | undefined): boolean {
     const nowMs = this.#deps.monotonicMs();
-    return nowMs - getOrCreate(progress.fullSinceMs, to, () => nowMs) >= ASIDE_AFTER_MS;
+    return nowMs - progress.fullSinceMs.getOrInsertComputed(to, () => nowMs) >= ASIDE_AFTER_MS;
   }
 
   #onFailure(box: DeadLetterBox, progress: Progress, number: number, refusal: Refusal): void {
@@ -406,7 +405,7 @@ export class DeadLetterSender {
     progress.inFlight.delete(number);
     if (!this.#held.has(box.queue)) this.#held.set(box.queue, 0);
     if (progress.aside.has(tried)) return;
-    const failed = getOrCreate(progress.failed, refusal, () => ({ numbers: new Set(), retryMs: 0 }));
+    const failed = progress.failed.getOrInsertComputed(refusal, () => ({ numbers: new Set(), retryMs: 0 }));
     failed.numbers.add(number);
     if (tried !== undefined) failed.retryMs = this.#deps.monotonicMs() + RETRY_MS;
   }
@@ -511,7 +510,7 @@ class AsideProbes {
   *due({ aside }: DeadLetterBox, nowMs: number, pauseMs: number): Generator<Probe> {
     for (const way of aside.ways) {
       const create = () => ({ numbers: new Set<number>(), retryMs: Number.NEGATIVE_INFINITY, passed: 0 });
-      const probe = getOrCreate(this.#probes, way, create);
+      const probe = this.#probes.getOrInsertComputed(way, create);
       if (nowMs < probe.retryMs || probe.numbers.size > 0) continue;
       const max = probe.retryMs === 0 ? FLOWING_MAX : TRIED_MAX;
       probe.retryMs = nowMs + pauseMs;
@@ -556,8 +555,8 @@ class DeadLetterEnds {
   }
 
   add(queue: QueueId, end: DeadLetterEnd, number: number): void {
-    const ends = getOrCreate(this.#ends, queue, () => new Map<DeadLetterEnd, number[]>());
-    getOrCreate(ends, end, () => []).push(number);
+    const ends = this.#ends.getOrInsertComputed(queue, () => new Map<DeadLetterEnd, number[]>());
+    ends.getOrInsertComputed(end, () => []).push(number);
     if (this.#isReporting) return;
     this.#isReporting = true;
     this.#deps.after(REPORT_MS, () => {

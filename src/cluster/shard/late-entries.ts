@@ -1,5 +1,4 @@
 import type { QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { CommandOf } from '../../queue/commands/command-table.ts';
 import type { PacedDelivery } from '../../queue/commands/effects.ts';
 import { RATE_TOLERANCE_MS } from '../../queue/commands/limits.ts';
@@ -45,7 +44,7 @@ export class LateEntries {
     this.#isReporting = true;
     const groups = new Map<QueueId, number[]>();
     for (const { queue, group } of messages) {
-      const known = getOrCreate(groups, queue, () => []);
+      const known = groups.getOrInsertComputed(queue, () => []);
       if (group > 0) known.push(group);
     }
     return [...groups].map(([queue, numbers]) => {

@@ -1,6 +1,5 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { ConsumerId, QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { Bundle } from '../../queue/commands/bundle-format.ts';
 import type { ShardEffects, StreamMessage } from '../../queue/commands/effects.ts';
 import type { BundleRow } from '../../queue/pages/bundle-rows.ts';
@@ -87,8 +86,8 @@ export class StreamFetches {
         if (question > 0) this.#deps.link.fetched(consumer, question);
         continue;
       }
-      const fetches = getOrCreate(this.#byStream, stream, () => new Map<ConsumerId, Fetch>());
-      const fetch = getOrCreate(fetches, consumer, () => newFetch(stream, request));
+      const fetches = this.#byStream.getOrInsertComputed(stream, () => new Map<ConsumerId, Fetch>());
+      const fetch = fetches.getOrInsertComputed(consumer, () => newFetch(stream, request));
       fetch.request = request;
       // The node's position is behind while deliveries are in flight. After a withdrawal, it ignores all of them.
       if (last >= fetch.last) Object.assign(fetch, { offset, last, bytes });

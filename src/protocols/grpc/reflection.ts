@@ -20,7 +20,6 @@ import {
 import { AdminService } from '../../gen/warren/v1/admin_pb.ts';
 import { BrokerService } from '../../gen/warren/v1/broker_pb.ts';
 import { grpcMethod } from '../../grpc-wire/service-methods.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 
 type Answer = NonNullable<MessageInitShape<typeof ServerReflectionResponseSchema>['messageResponse']>;
 
@@ -69,7 +68,7 @@ export class Descriptors {
     // No file has extensions.
     if (found === undefined)
       return { case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'not found' } };
-    return getOrCreate(this.#answers, found, () => described(found));
+    return this.#answers.getOrInsertComputed(found, () => described(found));
   }
 }
 

@@ -1,7 +1,6 @@
 import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
 import { attempt } from '../../lib/attempt.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 
 /** The maximum depth of messages in a request. Each of the 32 levels of a header takes three. */
 const DEPTH_MAX = 200;
@@ -28,7 +27,7 @@ const WIRE_TYPES: Partial<Record<ScalarType, WireType>> = {
 const KNOWN = new Map<DescMessage, Fields>();
 
 const fieldsOf = (desc: DescMessage): Fields =>
-  getOrCreate(KNOWN, desc, () => {
+  KNOWN.getOrInsertComputed(desc, () => {
     const fields: Field[] = [];
     for (const field of desc.fields) fields[field.number] = fieldOf(field);
     return fields;

@@ -1,7 +1,6 @@
 import type { Socket } from 'node:net';
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import { LOGIN_DEFAULTS, type LoginDefaults } from '../../broker/port/login-defaults.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
 import { randomId } from '../../lib/random-id.ts';
 import { PublishNumbers } from '../../message/publish-numbers.ts';
@@ -42,7 +41,8 @@ export class MqttServer {
     const { broker } = deps;
     const newRetained = (vhost: string): RetainedMessages =>
       new RetainedMessages({ vhost, topicsMax: limits.retainedTopicsMax }, { broker, nowSeconds });
-    const retained = (vhost: string): RetainedMessages => getOrCreate(this.#retained, vhost, () => newRetained(vhost));
+    const retained = (vhost: string): RetainedMessages =>
+      this.#retained.getOrInsertComputed(vhost, () => newRetained(vhost));
     const departures = new Departures({ broker, clock: deps.clock, nowSeconds, exchange, retained });
     const publish: WillsDependencies['publish'] = (...will) => departures.publish(...will);
     const newWills = (vhost: string): Wills => {
@@ -69,7 +69,7 @@ export class MqttServer {
       departures,
       traffic,
       systemTopics: new SystemTopics({ clock: deps.clock, version, traffic, clients }),
-      wills: vhost => getOrCreate(this.#wills, vhost, () => newWills(vhost)),
+      wills: vhost => this.#wills.getOrInsertComputed(vhost, () => newWills(vhost)),
       pool: new OutputPool(),
       groupMemory: new CopyMemory(limits.nodeGroupBytesMax),
       withheldMemory: new CopyMemory(limits.nodeWithheldBytesMax),

@@ -114,9 +114,8 @@ export class ClientConnections {
   /** Ends all connections, and resolves when the last one is closed. */
   async close(reason = 'shutdown'): Promise<void> {
     if (this.#connections.size === 0) return;
-    const idle = new Promise<void>(resolve => {
-      this.#onIdle = resolve;
-    });
+    const { promise: idle, resolve } = Promise.withResolvers<void>();
+    this.#onIdle = resolve;
     for (const connection of this.#connections) connection.shutDown(reason);
     await idle;
   }

@@ -116,9 +116,8 @@ export class HttpConnections {
 
   /** Waits for requests in progress, and resolves when their connections are closed. */
   async close(): Promise<void> {
-    const empty = new Promise<void>(resolve => {
-      this.#onEmpty = resolve;
-    });
+    const { promise: empty, resolve } = Promise.withResolvers<void>();
+    this.#onEmpty = resolve;
     this.#turns.clear();
     for (const socket of [...this.#idle, ...this.#fresh, ...this.#queued]) socket.destroy();
     if (this.#busy.size + this.#parked.size > 0) await empty;

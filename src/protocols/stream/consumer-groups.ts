@@ -17,7 +17,6 @@ import type { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { digestOf } from '../../lib/digest.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 
 const PREFIX = claimName('stream-group', '');
 const LOCK = 'lock';
@@ -95,7 +94,7 @@ export class ConsumerGroups {
     const byVhost = new Map<string, ReadonlyMap<string, readonly string[]>>();
     for (const [member, seat] of this.#seats) {
       if (seat.change !== undefined) continue;
-      const claims = getOrCreate(byVhost, member.vhost, () => claimsByGroup(seat.client)).get(seat.group) ?? [];
+      const claims = byVhost.getOrInsertComputed(member.vhost, () => claimsByGroup(seat.client)).get(seat.group) ?? [];
       const members = claims.filter(name => !name.endsWith(LOCK));
       const isWanted = members[member.partition % members.length] === seat.name;
       const isFree = members.length === claims.length;
@@ -128,7 +127,7 @@ export class ConsumerGroups {
 function claimsByGroup({ session }: InternalClient): ReadonlyMap<string, readonly string[]> {
   const groups = new Map<string, string[]>();
   for (const name of session.queuesNamed(PREFIX)) {
-    getOrCreate(groups, name.slice(0, name.lastIndexOf('.')), () => []).push(name);
+    groups.getOrInsertComputed(name.slice(0, name.lastIndexOf('.')), () => []).push(name);
   }
   return groups;
 }

@@ -1,5 +1,4 @@
 import type { ConsumerId, Incarnation, LogIndex, NodeId, QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { DeathReason } from '../../message/death-headers.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { DeadLetterEnd } from './commands.ts';
@@ -238,7 +237,7 @@ export class ShardEffects {
   /** Returns the list of the stream's dropped messages. */
   addStream(stream: QueueId): StreamMessage[] {
     this.streams ??= new Map();
-    return getOrCreate(this.streams, stream, () => []);
+    return this.streams.getOrInsertComputed(stream, () => []);
   }
 
   addBundling(bytes: number): void {

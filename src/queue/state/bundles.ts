@@ -1,7 +1,6 @@
 import { asserted } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type LogIndex, type QueueId, queueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
 import { Bundle, TABLE_ROW_BYTES } from '../commands/bundle-format.ts';
 import { BUNDLE_ROWS_PER_PAGE, OPEN_BUNDLES } from '../commands/limits.ts';
@@ -111,7 +110,7 @@ export class Bundles extends StatePage {
   add(tracker: PageTracker, row: BundleRow, from: number): void {
     this.#touch(tracker);
     const number = pageNumberOf(this.end++);
-    const page = getOrCreate(this.#pages, number, () => new BundleRowPage(this.queue, number));
+    const page = this.#pages.getOrInsertComputed(number, () => new BundleRowPage(this.queue, number));
     tracker.touch(page);
     page.add(row);
     if (this.count === 0) this.head = from;

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { DEATH_REASONS } from '../../message/death-headers.ts';
 import type { FailedAttempt } from '../../message/failure-reason.ts';
 import type { Notes } from '../pages/notes.ts';
@@ -121,7 +120,7 @@ export class DeadLetterColumns {
 
   #blockFor(number: number): Block {
     const create = () => this.#spare.pop() ?? { fields: new Float64Array(BLOCK_DEAD_LETTERS * FIELDS), count: 0 };
-    const block = getOrCreate(this.#blocks, Math.floor(number / BLOCK_DEAD_LETTERS), create);
+    const block = this.#blocks.getOrInsertComputed(Math.floor(number / BLOCK_DEAD_LETTERS), create);
     block.count++;
     return block;
   }

@@ -1,7 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { type FailedAttempt, withoutNumbers } from '../../message/failure-reason.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
@@ -242,7 +241,7 @@ class AsideDeadLetters {
   /** There may be a million dead letters, so reasons are stored without their numbers and ids. */
   add(tracker: PageTracker, found: PendingDeadLetter, way: number): void {
     const deadLetter = found.failure === undefined ? found : { ...found, failure: this.#shared(found.failure) };
-    const pages = getOrCreate(this.#ways, way, () => []);
+    const pages = this.#ways.getOrInsertComputed(way, () => []);
     if (pages.at(-1)?.takes(deadLetter.number) !== true) pages.push(new AsidePage(this.#queue, ++this.lastPage, way));
     const page = pages.at(-1)!;
     tracker.touch(page);
@@ -263,7 +262,7 @@ class AsideDeadLetters {
 
   /** Pages must be restored in ascending order. */
   restore(page: AsidePage): void {
-    getOrCreate(this.#ways, page.way, () => []).push(page);
+    this.#ways.getOrInsertComputed(page.way, () => []).push(page);
     this.size += page.size;
   }
 

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { QueueState } from '../state/queue-state.ts';
 
@@ -26,7 +25,7 @@ export function blockingPositions({ circuit, messages, config, isSealed }: Queue
       if (state === ReferenceState.gone || (messageGroup === 0 && !isSealed) || heldUp.has(messageGroup)) continue;
       const isInOrder = config.groupConcurrency === undefined || storage.barriers?.[i] === 1;
       if (state === ReferenceState.behind && isInOrder) heldUp.add(messageGroup);
-      else if (storage.counts[i]! > 0) getOrCreate(failed, messageGroup, () => []).push(chunk.positionAt(i));
+      else if (storage.counts[i]! > 0) failed.getOrInsertComputed(messageGroup, () => []).push(chunk.positionAt(i));
     }
   }
   return [...(isSealed ? failed.keys() : heldUp)].flatMap(messageGroup => failed.get(messageGroup) ?? []);

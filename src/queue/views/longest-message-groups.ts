@@ -1,5 +1,4 @@
 import type { QueueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { BodyReference, ConsumerAddress } from '../commands/effects.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import { isInMessageGroup } from '../rules/waiting/message-groups.ts';
@@ -70,7 +69,7 @@ export function* longestMessageGroups(
   const lengths = new Map<number, { messages: number; out: number }>();
   yield* eachMessage(grouped, (messageGroup, isOut) => {
     if (buckets[messageGroup >>> shift]! <= fewMessages) return;
-    const length = getOrCreate(lengths, messageGroup, () => ({ messages: 0, out: 0 }));
+    const length = lengths.getOrInsertComputed(messageGroup, () => ({ messages: 0, out: 0 }));
     length.messages++;
     if (isOut) length.out++;
   });

@@ -1,5 +1,4 @@
 import type { LogIndex } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { Pause } from '../../lib/pause.ts';
 import type { BodyPiece, LiveReferences } from '../../raft/bodies.ts';
 import type { TermRun } from '../../raft/ready.ts';
@@ -54,7 +53,7 @@ export async function gatherLivingBodies(
   for (const { entries } of source.liveReferences(0, through)) {
     for (const entry of entries) {
       const first = firstOfBlock(entry);
-      const block = getOrCreate(blocks, first, () => emptyBlock(first));
+      const block = blocks.getOrInsertComputed(first, () => emptyBlock(first));
       if (isMarked(block, entry)) continue;
       if (source.isInJournal(entry)) block.records[(entry - first) >> 3]! |= 1 << ((entry - first) & 7);
       else block.stragglers++;
@@ -108,7 +107,7 @@ async function listStragglers(
       const block = byFirst.get(firstOfBlock(entry));
       if (block === undefined || isMarked(block, entry)) continue;
       const position = positions[i]!;
-      getOrCreate(stragglers, entry, () => new Map()).set(position, { entry, position, length: lengths[i]! });
+      stragglers.getOrInsertComputed(entry, () => new Map()).set(position, { entry, position, length: lengths[i]! });
     }
     await source.pause();
   }

@@ -1,6 +1,5 @@
 import type { LogIndex } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { StragglerRun } from '../../raft/bodies.ts';
 import type { SweepWanted } from '../../raft/log-store.ts';
 import type { CleanableGroup, JournalCleanerDependencies } from './journal-cleaner.ts';
@@ -127,7 +126,7 @@ export class StragglerSweep {
     const first = known[0]?.entry;
     if (first === undefined) return;
     const lengthsAt = new Map<LogIndex, Map<number, number>>();
-    for (const { entry, position } of known) getOrCreate(lengthsAt, entry, () => new Map()).set(position, DEAD);
+    for (const { entry, position } of known) lengthsAt.getOrInsertComputed(entry, () => new Map()).set(position, DEAD);
     let sliceMs = this.#deps.monotonicMs();
     for (const { entries, positions, lengths } of group.liveReferences(first, known.at(-1)!.entry)) {
       for (let i = 0; i < entries.length; i++) lengthsAt.get(entries[i]!)?.set(positions[i]!, lengths[i]!);

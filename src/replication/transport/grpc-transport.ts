@@ -2,7 +2,6 @@ import { createServer, type Socket, type Server as SocketServer } from 'node:net
 import { type ConnectionInjector, Server, ServerCredentials, type ServerDuplexStream, status } from '@grpc/grpc-js';
 import type { Clock } from '../../lib/clock.ts';
 import { atEndOfTurn } from '../../lib/loop-turn.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { Random } from '../../lib/random.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import type { OpenedLanes } from './dial.ts';
@@ -320,7 +319,7 @@ export class Refusals {
 
   report(peer: string, reason: string): void {
     if (this.#told.size >= PEERS_MAX) this.#told.clear();
-    const reasons = getOrCreate(this.#told, peer, () => new Set());
+    const reasons = this.#told.getOrInsertComputed(peer, () => new Set());
     if (reasons.has(reason)) return;
     reasons.add(reason);
     this.#report(peer, reason);

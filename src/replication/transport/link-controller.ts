@@ -1,7 +1,6 @@
 import { TruncatedError } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { decoded, encoded } from '../../lib/layout.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { Random } from '../../lib/random.ts';
 import { reached } from '../../lib/reached.ts';
 import { detourTo, missingNodes, nodesLinkedTo, type PeerReachability } from './detours.ts';
@@ -262,7 +261,7 @@ export class LinkController implements TransportListener {
     for (const name of this.#missing.keys()) if (!missing.includes(name)) this.#missing.delete(name);
     if (missing.length === 0 || this.identity().clusterId === undefined) return;
     for (const name of missing) {
-      const state = getOrCreate(this.#missing, name, () => ({ ticks: 0, attempts: 0 }));
+      const state = this.#missing.getOrInsertComputed(name, () => ({ ticks: 0, attempts: 0 }));
       if (this.#relayed.has(name) || ++state.ticks < this.#options.missingTicks) continue;
       const over = detourTo(name, hearsay, state.attempts++);
       const carrier = over && this.#usedLink(over);

@@ -2,7 +2,6 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { effectiveDefinition, type Matched } from '../../broker/policies/effective-settings.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import { queueId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { type FederationLink, linksOf, mayFederateExchange, mayFederateQueue, type VhostUpstreams } from './links.ts';
 import { UPSTREAM, UPSTREAM_SET } from './upstream.ts';
 
@@ -52,7 +51,7 @@ export class WantedLinks {
       const { vhost, component, name } = parameter;
       if (vhost === undefined || (component !== UPSTREAM && component !== UPSTREAM_SET)) continue;
       defined.push(parameter);
-      const known = getOrCreate(upstreams, vhost, () => ({ upstreams: new Map(), sets: new Map() }));
+      const known = upstreams.getOrInsertComputed(vhost, () => ({ upstreams: new Map(), sets: new Map() }));
       (component === UPSTREAM ? known.upstreams : known.sets).set(name, parameter);
     }
     const text = JSON.stringify(defined);

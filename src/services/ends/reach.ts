@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { dial } from '../dial/dial.ts';
@@ -23,7 +22,7 @@ export function sharingConnections(deps: AmqpConnectionDependencies): Reach {
   return async (address, listener) => {
     const key = JSON.stringify(address);
     for (;;) {
-      const opening = getOrCreate(connections, key, () => connectTo(deps, address));
+      const opening = connections.getOrInsertComputed(key, () => connectTo(deps, address));
       const connection = await opening;
       if (connection.ok && connection.value.hasRoom) return connection.value.openChannel(listener);
       if (connections.get(key) === opening) connections.delete(key);

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../lib/maps.ts';
 import type { ClaimedRow, OutboxRow } from './row.ts';
 
 /** The maximum number of claimed rows of one group. Its other rows stay in the table, and do not hold up those of other groups. */
@@ -195,12 +194,18 @@ export class Lanes {
 
   #laneOf(row: ClaimedRow): Lane {
     const { group, exchange, routingKey } = row;
-    return getOrCreate(this.#lanes, keyOf(row), () => ({ group, exchange, routingKey, waiting: [], inFlight: 0 }));
+    return this.#lanes.getOrInsertComputed(keyOf(row), () => ({
+      group,
+      exchange,
+      routingKey,
+      waiting: [],
+      inFlight: 0,
+    }));
   }
 
   #destinationFor(row: ClaimedRow): Destination {
     const create = () => ({ inFlight: 0, allowed: this.#windowMax, probe: undefined, held: new Set<Lane>() });
-    return getOrCreate(this.#destinations, destinationKeyOf(row), create);
+    return this.#destinations.getOrInsertComputed(destinationKeyOf(row), create);
   }
 
   #laneMaxOf(lane: FullLane): number {

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import type { LogPosition } from '../../broker/operators/queue-taker.ts';
 import { assert } from '../../lib/assert.ts';
 import type { GroupId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { ProducerSequence } from '../../message/message-block.ts';
 
 /** The number of entries, and of positions in an entry, that sequences distinguish. Together they fill 48 bits. */
@@ -52,7 +51,7 @@ export class PositionSequences {
   }
 
   #publisher(name: string): ProducerSequence['publisher'] {
-    return getOrCreate(this.#publishers, name, () => {
+    return this.#publishers.getOrInsertComputed(name, () => {
       const digest = createHash('sha256').update(name).digest();
       return [digest.readUIntBE(0, ID_BYTES), digest.readUIntBE(ID_BYTES, ID_BYTES)];
     });

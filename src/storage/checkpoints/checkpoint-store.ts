@@ -1,5 +1,4 @@
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { StragglerRun } from '../../raft/bodies.ts';
 import type { Page, PageKey } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
@@ -83,7 +82,7 @@ export class CheckpointStore {
 
   begin(group: GroupId, generation: number, at: EntryId): CheckpointWriter {
     const create = () => ({ generation, manifest: NO_CHECKPOINT, pages: new Map(), stored: new Map() });
-    const state = getOrCreate(this.#states, stateKey(group, generation), create);
+    const state = this.#states.getOrInsertComputed(stateKey(group, generation), create);
     return new CheckpointWriter(this.#store, group, state, at);
   }
 

@@ -231,12 +231,8 @@ export class LevelStore implements KeyValueStore {
 
   /** Reads a range once, and throws LevelDB's error if that fails. LevelDB does not check whether values are the written ones. */
   async readOnce(range: KeyRange): Promise<void> {
-    const iterator = this.#level.iterator({ gte: range.from, lt: range.to });
-    try {
-      while ((await iterator.nextv(ITERATED_AT_ONCE)).length > 0);
-    } finally {
-      await iterator.close();
-    }
+    await using iterator = this.#level.iterator({ gte: range.from, lt: range.to });
+    while ((await iterator.nextv(ITERATED_AT_ONCE)).length > 0);
   }
 
   async close(): Promise<void> {

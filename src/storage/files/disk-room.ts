@@ -132,15 +132,11 @@ export class DiskRoom {
     this.#hasReserve = true;
     try {
       closeSync(openSync(this.#file, 'w', 0o600));
-      const file = await open(this.#file, 'r+');
-      try {
-        for (let at = 0; at < RESERVE_BYTES && this.#hasReserve && !this.#isClosed; at += SLICE.length) {
-          await file.write(SLICE, 0, SLICE.length, at);
-          await file.datasync();
-          await pause(this.#clock, SLICE_PAUSE_MS);
-        }
-      } finally {
-        await file.close();
+      await using file = await open(this.#file, 'r+');
+      for (let at = 0; at < RESERVE_BYTES && this.#hasReserve && !this.#isClosed; at += SLICE.length) {
+        await file.write(SLICE, 0, SLICE.length, at);
+        await file.datasync();
+        await pause(this.#clock, SLICE_PAUSE_MS);
       }
     } catch {
       // Another program has taken the room in the meantime. An incomplete reserve is given up like a complete one.

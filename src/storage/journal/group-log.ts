@@ -1,6 +1,5 @@
 import { assert } from '../../lib/assert.ts';
 import type { GroupId, LogIndex, Term } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { LogBase } from '../../raft/log-store.ts';
 import { NO_MEMBERS } from '../../raft/membership.ts';
 import type { EntryId, HardState } from '../../raft/messages.ts';
@@ -323,7 +322,7 @@ export class GroupLog {
       const chunk = chunkWith(chunks, index);
       if (chunk === undefined) continue;
       discard(chunk, index);
-      const ranges = getOrCreate(replaced, chunk.segment, () => []);
+      const ranges = replaced.getOrInsertComputed(chunk.segment, () => []);
       addRange(ranges, { group: this.group, generation: chunk.generation, from: index, to: index });
     }
   }

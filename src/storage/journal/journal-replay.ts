@@ -1,6 +1,5 @@
 import { asserted } from '../../lib/assert.ts';
 import { type GroupId, groupId } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { reached } from '../../lib/reached.ts';
 import type { LogBase, RecoveredGroup } from '../../raft/log-store.ts';
 import { EntryKind } from '../../raft/messages.ts';
@@ -299,7 +298,7 @@ export class JournalReplay {
   }
 
   #groupOf(id: GroupId): GroupLog {
-    return getOrCreate(this.#groups, id, () => new GroupLog(id));
+    return this.#groups.getOrInsertComputed(id, () => new GroupLog(id));
   }
 
   /** The group of a record. Each group begins with a group-state record, so an unknown group has lost that record. */

@@ -1,5 +1,4 @@
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import type { EntryRange, SweepWanted } from '../../raft/log-store.ts';
 
 interface Balance {
@@ -98,6 +97,6 @@ export class StragglerAccount {
   }
 
   #balanceOf(group: GroupId): Balance {
-    return getOrCreate(this.#balances, group, () => newBalance(NO_END));
+    return this.#balances.getOrInsertComputed(group, () => newBalance(NO_END));
   }
 }

@@ -1,5 +1,4 @@
 import type { Warren, WarrenError } from '../../../src/client/client.ts';
-import { getOrCreate } from '../../../src/lib/maps.ts';
 import { clientOf } from '../nodes/builds.ts';
 import type { ServerCluster } from '../nodes/warren-cluster.ts';
 import { delay, eventually } from '../waiting.ts';
@@ -39,7 +38,7 @@ export class NightReceipts {
         await delay(WORK_MS);
         if (isInvalid(number)) throw new PermanentError('no address');
         if (failsOnce(number) && attempt === 1) throw new Error('the printer is busy');
-        getOrCreate(this.#runs, number, () => []).push({ release, atMs: Date.now() });
+        this.#runs.getOrInsertComputed(number, () => []).push({ release, atMs: Date.now() });
         return `receipt ${number}`;
       };
       for (const unknown of names.slice(1)) (await jobsOf(release, unknown)).work(work, { concurrency: 10 });

@@ -5,7 +5,6 @@ import { createInterface } from 'node:readline';
 import { connect, type Message } from 'amqplib';
 import { at } from '../../../src/http-api/paths.ts';
 import { asserted } from '../../../src/lib/assert.ts';
-import { getOrCreate } from '../../../src/lib/maps.ts';
 import type { Database } from '../../../src/services/outbox/database.ts';
 import { samplesIn, warrenCommandsIn } from '../documents/samples.ts';
 import { freePort } from '../nodes/free-port.ts';
@@ -180,7 +179,7 @@ export class NightShop {
     const receiver = [process.execPath, join(ROOT, 'examples/webhooks/receiver.mjs')];
     this.#start('receiver', receiver, { SECRET: secret, PORT: port }, line => {
       const order = asserted(/^invoice-(\d+): \1 /.exec(line)?.[1], 'an invoice has the id of its order');
-      getOrCreate(this.#calls, Number(order), () => []).push(Date.now());
+      this.#calls.getOrInsertComputed(Number(order), () => []).push(Date.now());
     });
   }
 
@@ -205,7 +204,7 @@ export class NightShop {
       this.#start(name, words, environment, line => {
         if (!line.startsWith('run ')) return;
         const run: TaskRun = { ...JSON.parse(line.slice('run '.length)), isPresent, atMs: Date.now() };
-        getOrCreate(this.#runs, run.order, () => []).push(run);
+        this.#runs.getOrInsertComputed(run.order, () => []).push(run);
       });
     }
   }

@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { createInterface } from 'node:readline';
-import { getOrCreate } from '../../../src/lib/maps.ts';
 import { SecondRuns } from './second-runs.ts';
 
 /** The kinds of values that a job returns or saves. Each application makes the nearest value of its language. */
@@ -67,6 +66,6 @@ export class Bank {
   }
 
   of(id: string): Account {
-    return getOrCreate(this.#accounts, id, () => new Account());
+    return this.#accounts.getOrInsertComputed(id, () => new Account());
   }
 }

@@ -2,7 +2,6 @@
  * Orders whose jobs have keys and their own attempts, beside an administrator who pauses, retries and redrives. They run on simulated and
  * on real nodes. Each order has its own key, and waits for the end of its jobs, so it knows when a publish must be stored.
  */
-import { getOrCreate } from '../../../src/lib/maps.ts';
 import type { Random } from '../../../src/lib/random.ts';
 
 /** The settings and arguments of the job queues. */
@@ -245,7 +244,7 @@ export class KeyedOrders {
       const { queue, key, sentMs, runs } = job;
       const report = (promise: keyof typeof KEYED_PROMISES) =>
         this.broken.push({ promise, text: `job ${number} of ${key}` });
-      getOrCreate(runsOfKey, key, () => []).push(...runs);
+      runsOfKey.getOrInsertComputed(key, () => []).push(...runs);
       if (job.isDropped && runs.length > 0) report('ghost');
       if (this.#isOpen(job)) report('lost');
       const pause = this.#pauses.find(one => one.queue === queue && one.fromMs < sentMs && sentMs < one.untilMs);

@@ -2,7 +2,6 @@
  * Judges the promise "When a job runs twice" of `guarantees.md`. Handlers record their runs, and the test records what it does to them.
  * Each cause allows one more run of the job that it has met, and no run before it. Any other second run breaks the promise.
  */
-import { getOrCreate } from '../../../src/lib/maps.ts';
 import { nowMs } from '../waiting.ts';
 
 /**
@@ -52,8 +51,8 @@ export class SecondRuns {
   /** Records a run, and returns the function that records its end. Only the first end counts. */
   begin(job: string, worker: string, step?: string, message?: string): (outcome?: Run['outcome']) => void {
     const run: Run = { job, step, worker, message, beganMs: this.#nowMs(), endedMs: Infinity, outcome: undefined };
-    const steps = getOrCreate(this.#runs, job, () => new Map<string | undefined, Run[]>());
-    getOrCreate(steps, step, () => []).push(run);
+    const steps = this.#runs.getOrInsertComputed(job, () => new Map<string | undefined, Run[]>());
+    steps.getOrInsertComputed(step, () => []).push(run);
     return outcome => {
       if (run.endedMs === Infinity) Object.assign(run, { outcome, endedMs: this.#nowMs() });
     };
@@ -61,7 +60,7 @@ export class SecondRuns {
 
   /** Allows one more run of a job and of its steps, as before an operator sends it back. */
   excuse(job: string, cause: Cause): void {
-    getOrCreate(this.#excuses, job, () => []).push({ cause, fromMs: this.#nowMs() });
+    this.#excuses.getOrInsertComputed(job, () => []).push({ cause, fromMs: this.#nowMs() });
   }
 
   /** Runs a fault, which excuses the runs that `meets` selects if they are unsettled meanwhile. */

@@ -1,7 +1,6 @@
 import { messageStatus } from '../../../src/broker/operators/message-status.ts';
 import { SHARED_LIMIT, sharedLimitValue } from '../../../src/broker/policies/shared-limits.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
-import { getOrCreate } from '../../../src/lib/maps.ts';
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
 import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
@@ -173,7 +172,7 @@ class LeasedRun {
       const leader = this.#terms.get(group)!;
       if (!stream.isDead || term < leader.term) continue;
       if (this.#orphans.get(stream)?.term !== term) this.#orphans.delete(stream);
-      const { sinceMs } = getOrCreate(this.#orphans, stream, () => ({ term, sinceMs: nowMs }));
+      const { sinceMs } = this.#orphans.getOrInsertComputed(stream, () => ({ term, sinceMs: nowMs }));
       const isShort = this.#closed.has(stream) && sinceMs < stream.brokeMs! + 500;
       const leaseMs = (isShort ? 5_000 : 30_000) + (leader.sinceMs >= stream.brokeMs! ? 30_000 : 0);
       if (nowMs > sinceMs + leaseMs + SLACK_MS + (stream.renewals > 0 ? LATE_RENEWAL_MS : 0))

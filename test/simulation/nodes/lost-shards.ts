@@ -1,7 +1,6 @@
 import type { ShardRecovery } from '../../../src/broker/operators/shard-recovery.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { type GroupId, METADATA_GROUP } from '../../../src/lib/ids.ts';
-import { getOrCreate } from '../../../src/lib/maps.ts';
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
 import { epochOf } from '../../../src/raft/epochs.ts';
 import type { EntryId } from '../../../src/raft/messages.ts';
@@ -211,7 +210,7 @@ class Run {
       const queue = this.#autoDeleteOf.get(node.name)!;
       const shard = this.#shardOf.get(queue)!;
       const { shards } = node.cluster!.replicas.metadata.machine;
-      const epoch = getOrCreate(this.#endedIn, client, () => shards.epochOf(shard));
+      const epoch = this.#endedIn.getOrInsertComputed(client, () => shards.epochOf(shard));
       if (leaders.some(({ group, leaderRole }) => group === shard && leaderRole.epoch <= epoch))
         this.#mayBeDeleted.add(queue);
     }

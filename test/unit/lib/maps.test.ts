@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { getOrCreate, mergeByKey } from '../../../src/lib/maps.ts';
+import { mergeByKey } from '../../../src/lib/maps.ts';
 
 it('creates a value only once', () => {
   const groups = new Map<string, number[]>();
   for (const [name, value] of [['a', 1] as const, ['b', 2] as const, ['a', 3] as const])
-    getOrCreate(groups, name, () => []).push(value);
+    groups.getOrInsertComputed(name, () => []).push(value);
   expect([...groups]).toEqual([
     ['a', [1, 3]],
     ['b', [2]],

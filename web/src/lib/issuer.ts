@@ -124,8 +124,4 @@ const ownAddress = (): string => `${location.origin}${location.pathname}`;
 
 const randomText = (): string => base64Url(crypto.getRandomValues(new Uint8Array(32)));
 
-const base64Url = (bytes: Uint8Array): string =>
-  btoa(String.fromCharCode(...bytes))
-    .replaceAll('+', '-')
-    .replaceAll('/', '_')
-    .replaceAll('=', '');
+const base64Url = (bytes: Uint8Array): string => bytes.toBase64({ alphabet: 'base64url', omitPadding: true });

@@ -9,5 +9,5 @@ export function expressionOf(filter: string): string | undefined {
 export function wordsFilter(text: string): string {
   const words = text.split(/\s+/).filter(Boolean);
   if (words.length < 2 || expressionOf(text) !== undefined) return text.trim();
-  return `/^${words.map(word => `(?=.*${word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')})`).join('')}/`;
+  return `/^${words.map(word => `(?=.*${RegExp.escape(word)})`).join('')}/`;
 }

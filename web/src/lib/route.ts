@@ -17,7 +17,7 @@ function decoded(part: string): string {
 }
 
 /** A name that is not UTF-8 has lone surrogates, for which `encodeURIComponent` throws. */
-const encoded = (part: string): string => encodeURIComponent(part.replace(/\p{Surrogate}/gu, '\ufffd'));
+const encoded = (part: string): string => encodeURIComponent(part.toWellFormed());
 
 function routeOf(hash: string): Route {
   const [path = '', query = ''] = hash.replace(/^#?\/?/, '').split(/\?(.*)/s);

@@ -114,10 +114,7 @@ export class ParkedDeliveries {
 
   /** Registers a return to a queue. The returned function must be called when the queue has the messages. */
   returning(queue: QueueId): () => void {
-    let isBack = (): void => {};
-    const back = new Promise<void>(resolve => {
-      isBack = resolve;
-    });
+    const { promise: back, resolve: isBack } = Promise.withResolvers<void>();
     const others = this.#returning.get(queue) ?? new Set();
     this.#returning.set(queue, others.add(back));
     return () => {

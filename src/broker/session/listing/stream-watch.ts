@@ -5,7 +5,6 @@
 
 import { ExpiringCache } from '../../../lib/brief-memory.ts';
 import type { QueueId } from '../../../lib/ids.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import { lagOf, type ReaderProgress } from '../../port/stream.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 
@@ -58,7 +57,7 @@ export class StreamWatch {
   }
 
   add(stream: QueueRecord, reader: ReaderProgress): void {
-    getOrCreate(this.#streams, stream.id, () => ({ stream, readers: new Map() })).readers.set(reader, undefined);
+    this.#streams.getOrInsertComputed(stream.id, () => ({ stream, readers: new Map() })).readers.set(reader, undefined);
   }
 
   remove({ id }: QueueRecord, reader: ReaderProgress): void {

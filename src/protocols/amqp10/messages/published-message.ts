@@ -181,9 +181,7 @@ function idOf(value: Value | undefined, name: string, headers: Map<string, Field
   }
 }
 
-const hex = (bytes: Uint8Array): string => [...bytes].map(byte => byte.toString(16).padStart(2, '0')).join('');
-
 function uuidText(bytes: Uint8Array): string {
-  const [, ...groups] = /^(.{8})(.{4})(.{4})(.{4})(.{12})$/.exec(hex(bytes))!;
+  const [, ...groups] = /^(.{8})(.{4})(.{4})(.{4})(.{12})$/.exec(bytes.toHex())!;
   return `urn:uuid:${groups.join('-')}`;
 }

@@ -5,7 +5,6 @@
 
 import { CONTENT_TYPE_BYTES_MAX } from '../../../broker/operators/message-status.ts';
 import type { BrokerSession, LeasedSettle, Renewal } from '../../../broker/port/broker.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import { oversizedResult } from '../../../message/dropped-result.ts';
 import { failureReason } from '../../../message/failure-reason.ts';
 import { leaseIdOf } from '../../../message/job-lease.ts';
@@ -74,7 +73,7 @@ function namedLeases({ broker, caller, management }: Call, vhost: string, delive
     const parts = readReceipt(delivery.receipt);
     if (parts === undefined) throw badRequest(`the receipt of delivery ${i + 1} is no value of ${RECEIPT_HEADER}`);
     const { number, secret, queue } = parts;
-    const { receipts, endings, progresses } = getOrCreate(leases, secret + queue, () => ({
+    const { receipts, endings, progresses } = leases.getOrInsertComputed(secret + queue, () => ({
       receipts: new Receipts(holder, queue, secret),
       endings: new Map(),
       progresses: [],

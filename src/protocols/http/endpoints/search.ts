@@ -3,7 +3,6 @@ import { type MaySee, parseSearchCursor, searchCursorText, stageAt } from '../..
 import type { FoundMessage } from '../../../admin/messages/search-everywhere.ts';
 import type { SessionAccess } from '../../../broker/access/session-access.ts';
 import { delayingGroup } from '../../../broker/topology/delay-queues.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
@@ -50,7 +49,7 @@ function sightOf({ caller, management }: Call): MaySee {
   return (kind, record) => {
     const { vhost } = record;
     if (!caller.sees(vhost)) return false;
-    const known = getOrCreate(access, vhost, () => management.accessOf(caller.identity, vhost));
+    const known = access.getOrInsertComputed(vhost, () => management.accessOf(caller.identity, vhost));
     return refusalToSee(caller, known, kind, record) === undefined;
   };
 }

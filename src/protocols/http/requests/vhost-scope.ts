@@ -1,5 +1,4 @@
 import { DEFAULT_EXCHANGE, DEFAULT_EXCHANGE_ALIAS } from '../../../broker/port/names.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import type { Call } from './endpoint.ts';
 import { notFound, type Refusal, refusalOf } from './refusal.ts';
 
@@ -40,7 +39,7 @@ export function visible<Item extends { readonly vhost: string }>(
   const seen = new Map<string, boolean>();
   return items.filter(({ vhost }) => {
     if (typeof only === 'string' && only !== '' && vhost !== only) return false;
-    return getOrCreate(seen, vhost, () => seesAll || call.caller.sees(vhost));
+    return seen.getOrInsertComputed(vhost, () => seesAll || call.caller.sees(vhost));
   });
 }
 

@@ -10,7 +10,6 @@ import {
   type GotRow,
 } from '../../../broker/session/listing/client-listing.ts';
 import { ByteReader } from '../../../lib/bytes.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import type { Call } from '../requests/endpoint.ts';
 import { tableJson } from '../requests/json.ts';
 import { counterFields } from './counter-fields.ts';
@@ -124,7 +123,7 @@ export function deliveriesJson(
   rows: readonly (ConsumerRow & { readonly connection: ConnectionRow | undefined })[],
 ) {
   const channels = new Map<string, (typeof rows)[number][]>();
-  for (const row of rows) getOrCreate(channels, `${connectionId(row.owner)} ${row.channel}`, () => []).push(row);
+  for (const row of rows) channels.getOrInsertComputed(`${connectionId(row.owner)} ${row.channel}`, () => []).push(row);
   return [...channels].map(([key, consumers]) => {
     const [first] = consumers;
     const counters = { deliver_get: 0, deliver: 0, deliver_no_ack: 0, ack: 0 };

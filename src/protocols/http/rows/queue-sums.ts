@@ -2,7 +2,6 @@ import type { Slices } from '../../../admin/lists/loop-share.ts';
 import type { Management } from '../../../admin/management.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import type { QueueSums } from '../../../http-api/queues.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import type { Json, JsonObject } from '../requests/json.ts';
 import { queueJson } from './queue-row.ts';
 
@@ -33,7 +32,7 @@ export async function sumsOf(
   const rowOf = await management.queueRows(queues);
   const sums = new Map<string, QueueSums>();
   for (const queue of queues) {
-    const sum = getOrCreate(sums, nameOf(queue), noQueues);
+    const sum = sums.getOrInsertComputed(nameOf(queue), noQueues);
     const row: JsonObject = queueJson(rowOf(queue), management.parameters, SUMMED);
     for (const field of SUMMED) add(sum, field, row[field]);
     if (slices.isOver) await slices.pause();

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../lib/maps.ts';
 import type { ProducerSequence } from '../../../message/message-block.ts';
 import type { PublishNumbers } from '../../../message/publish-numbers.ts';
 import type { CopyMemory } from '../messages/copy-memory.ts';
@@ -73,7 +72,7 @@ export class WithheldMessages {
     if (kept === undefined) return false;
     kept.isInFlight = false;
     const { routingKey } = kept.publish;
-    const line = getOrCreate(this.#lines, routingKey, () => []);
+    const line = this.#lines.getOrInsertComputed(routingKey, () => []);
     if (!line.includes(kept)) {
       const at = line.findIndex(({ publish }) => publish.sequence > sequence);
       line.splice(at === -1 ? line.length : at, 0, kept);

@@ -1,7 +1,6 @@
 import { assert } from '../../../lib/assert.ts';
 import type { Digest } from '../../../lib/digest.ts';
 import type { QueueId } from '../../../lib/ids.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { Way, waysIn } from '../../../message/job-way.ts';
@@ -168,7 +167,7 @@ export function restoredByQueue<Kind extends IdPage>(
     const queue = state.stored(page.queue);
     assert(queue !== undefined, () => `ids of unknown queue ${page.queue}`);
     state.tracker.restored(page);
-    getOrCreate(byQueue, queue, () => []).push(page);
+    byQueue.getOrInsertComputed(queue, () => []).push(page);
   }
   return byQueue;
 }

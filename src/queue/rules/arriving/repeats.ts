@@ -1,5 +1,4 @@
 import type { QueueId } from '../../../lib/ids.ts';
-import { getOrCreate } from '../../../lib/maps.ts';
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import type { ProducerSequence } from '../../../message/message-block.ts';
@@ -70,7 +69,7 @@ function tablesOf(state: ShardState, queues: readonly QueueState[]): Map<KnownRe
     tables.set(state.repeats, []);
     for (const { repeats } of state.movedHere) tables.set(repeats!, []);
   }
-  for (const queue of queues) getOrCreate(tables, tableOf(state, queue), () => []).push(queue);
+  for (const queue of queues) tables.getOrInsertComputed(tableOf(state, queue), () => []).push(queue);
   return tables;
 }
 

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../lib/maps.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { isAtLeast, NO_RELEASE, numberOf, type ReleaseNumber } from '../../../message/worker-release.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
@@ -177,6 +176,7 @@ function probeFor(state: ShardState, queue: QueueState, taker: QueueConsumer, ki
     queue,
     kind === 'ready',
     (need, isSuspect) =>
-      (!isSuspect || rules.isFreeForSuspect(taker)) && getOrCreate(known, need, () => mayHaveNeeding(numberOf(need))),
+      (!isSuspect || rules.isFreeForSuspect(taker)) &&
+      known.getOrInsertComputed(need, () => mayHaveNeeding(numberOf(need))),
   );
 }

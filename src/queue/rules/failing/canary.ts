@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../lib/maps.ts';
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { isAtLeast, NO_RELEASE, type ReleaseNumber } from '../../../message/worker-release.ts';
@@ -68,8 +67,8 @@ export function isAboveCanaryShare(
   if (own === undefined || own.share === WHOLE || !taker.isWorker || canary.hasRoom(own)) return false;
   if (own.share > 0 && canary.waitsUntilMs === WAITED) return false;
   if (canary.earlierFound === undefined) return hasEarlierWorker(state, queue, own, need);
-  const byNeed = getOrCreate(canary.earlierFound, own, () => new Map<ReleaseNumber, boolean>());
-  return getOrCreate(byNeed, need, () => hasEarlierWorker(state, queue, own, need));
+  const byNeed = canary.earlierFound.getOrInsertComputed(own, () => new Map<ReleaseNumber, boolean>());
+  return byNeed.getOrInsertComputed(need, () => hasEarlierWorker(state, queue, own, need));
 }
 
 /** Like `find`, but looks for earlier workers once for each release instead of once for each consumer (R21). `mayTake` must change nothing. */

@@ -5,6 +5,7 @@ import { mayWritePolicies, useUser } from '../../lib/user.ts';
 /** The filter of a list as the pattern of a policy. */
 const patternOf = (filter: string): string => expressionOf(filter) ?? escaped(filter);
 
+/** Operators read the pattern, and `RegExp.escape` would write `jobs` as `\x6aobs`. */
 const escaped = (name: string): string => name.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
 /** The pattern that only these names match. */
