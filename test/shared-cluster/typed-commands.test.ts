@@ -131,7 +131,7 @@ it('reads the JSON of a policy as that of a file, and names what is wrong with i
     { name: 'p', definition: { 'max-length': 1_000, 'max-length-bytes': 2 ** 30 } },
   ]);
   expect((await set('{max-length:1000}')).error).toMatch(/the quotes are missing: Windows PowerShell removes them/);
-  expect((await set('{"max-length":1000')).error).toMatch(/^warren: DEFINITION is not valid JSON: .*line 1, column/);
+  expect((await set('{"max-length":1000')).error).toMatch(/^warren: DEFINITION is not valid JSON: .*line 1 column/);
   await warren('policies', 'clear', 'p');
 });
 

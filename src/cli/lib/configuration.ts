@@ -24,7 +24,7 @@ import { configOfInstance, INSTANCES_MAX } from '../../node/config/instance.ts';
 import { withoutAbsentAuthority } from '../../node/config/pod-variables.ts';
 import { type ConvertedConf, convertRabbitmqConf, keyOf } from '../../node/config/rabbitmq-conf.ts';
 import { fileVariable } from '../../node/config/secret-files.ts';
-import { lineAndColumnAfter, readTextFile, WrongInput } from '../../node/config/text-input.ts';
+import { readTextFile, WrongInput } from '../../node/config/text-input.ts';
 import { parseZone, ZONE_OPTION } from '../../node/config/zone-option.ts';
 import { usableBytes } from '../../node/health/process-memory.ts';
 import { privacyWarnings } from '../../node/store/private-directory.ts';
@@ -90,7 +90,7 @@ export function configWarnings(
 /** Returns the configuration of a node from its file, the environment, and the files that these name. */
 export function readConfig(path: string | undefined, environment: Environment, only?: readonly string[]): ConfigResult {
   const { result } = readFiles(path, environment, only);
-  const placed = result.ok ? withZone(withPlugins(result.value)) : result;
+  const placed = result.ok ? withZone(result.value) : result;
   return placed.ok ? withPassword(placed.value) : placed;
 }
 
@@ -164,7 +164,7 @@ function readFiles(path: string | undefined, given: Environment, only?: readonly
         ? { result: parseConfig(own.value, environment, only), warnings: [] }
         : readTogether(own.value, files, environment, only);
     if (!result.ok) return { result, warnings: [] };
-    const config = withDataVolume(result.value);
+    const config = withPlugins(withDataVolume(result.value));
     const isEmpty = path !== undefined && files.length === 0 && (own.value ?? undefined) === undefined;
     const empty = `the configuration file ${path} has no settings; the data directory is ${config.dataDir}`;
     const unused = directory === '' ? [] : unusedMounts(directory, config);
@@ -280,11 +280,8 @@ function readDocument(path: string | undefined): OwnDocument | Failure<string> {
   try {
     return { ok: true, value: parse(text) };
   } catch (error) {
-    const copied = text.indexOf('\u00a0');
-    const cause =
-      copied < 0
-        ? ''
-        : `; there is a non-breaking space at ${lineAndColumnAfter(text.slice(0, copied))}, as copied from a web page`;
+    const copied = text.split('\n').findIndex(line => line.includes('\u00a0'));
+    const cause = copied < 0 ? '' : `; line ${copied + 1} has a non-breaking space, as copied from a web page`;
     const [fault] = (error as Error).message.split('\n');
     return failed(`the configuration file ${path} is not valid YAML: ${fault}${cause}`);
   }

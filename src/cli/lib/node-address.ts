@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
+import { attempt } from '../../lib/attempt.ts';
 import { SystemClock } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { CLIENT_PORTS } from '../../node/config/client-ports.ts';
@@ -14,7 +15,7 @@ import {
   tlsReason,
 } from '../../node/tls/node-links.ts';
 import { type NamedFile, ownCertificate } from '../../node/tls/pem.ts';
-import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
+import { certificatesIn, NO_CERTIFICATE } from '../../service-definitions/shovel/tls-options.ts';
 import type { FlagSpec } from './arguments.ts';
 import { ownTls } from './own-way.ts';
 import { variable } from './variables.ts';
@@ -121,8 +122,10 @@ export function tlsFilesOf(flags: ReadonlyMap<string, string>): {
   // One file may contain both the certificate and the key.
   const own = certificate && ownCertificate(certificate, key ?? certificate);
   if (own?.ok === false) throw new WrongInput(own.error);
+  const ca = authority && attempt(() => certificatesIn(authority.bytes).join('\n'));
+  if (authority !== undefined && ca === undefined) throw new WrongInput(`${authority.name} ${NO_CERTIFICATE}`);
   return {
-    ...(authority && { ca: usable(() => certificatesIn(authority.bytes).join('\n')) }),
+    ...(ca && { ca }),
     ...(own && { cert: own.value.cert, key: own.value.key }),
   };
 }

@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { readTextFile } from '../../node/config/text-input.ts';
 import { warnOfRepeat } from '../lib/command.ts';
 import type { AdminOptions } from './admin-options.ts';
 import { formatted } from './admin-rows.ts';
@@ -121,6 +122,12 @@ const PRIVATE = 0o600;
 
 const wrong = (text: string): Fault => new Fault(1, text);
 
+function textOfFile(path: string): string {
+  const input = readTextFile(path);
+  if (!input.ok) throw wrong(`${path} ${input.error}`);
+  return input.value;
+}
+
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
@@ -188,7 +195,7 @@ export class FirstAdmin {
         writeFileSync(oneFile(words), await this.#target.ask('GET', this.#definitions()), { mode: PRIVATE });
         return this.#done(`Exported definitions for ${this.#target.base} to "${what}"`);
       case 'import':
-        await this.#target.ask('POST', this.#definitions(), readFileSync(oneFile(words), 'utf8'));
+        await this.#target.ask('POST', this.#definitions(), textOfFile(oneFile(words)));
         return this.#done(`Uploaded definitions from "${what}" to ${this.#target.base}.`);
       default:
         throw wrong(`there is no command ${command}; there are ${FIRST_COMMANDS.join(', ')}`);

@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { decodeText } from '../../node/config/text-input.ts';
 import { type Flag, type Flags, type Given, NEEDED, OPTIONAL } from './admin-flags.ts';
 import { EXIT, Fault } from './tool.ts';
 
@@ -199,7 +200,9 @@ const imported = (path: string): SecondCommand => ({
   path,
   body: ({ file, stdin }) => {
     if (file === undefined && !stdin) throw new Fault(EXIT.usage, '--file or --stdin is required');
-    return readFileSync(stdin ? 0 : String(file), 'utf8');
+    const input = decodeText(readFileSync(stdin ? 0 : String(file)));
+    if (!input.ok) throw new Fault(EXIT.data, `${stdin ? 'standard input' : file} ${input.error}`);
+    return input.value;
   },
 });
 const check = (path: string, flags: Flags = {}): SecondCommand => ({

@@ -1,9 +1,10 @@
 /** RabbitMQ's file `enabled_plugins`, which turns on the functions that are off by default. Settings take precedence over it. */
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLIENT_PORTS } from './client-ports.ts';
 import { MOUNTED } from './conf-mounted.ts';
 import type { Config } from './config.ts';
-import { readTextFile } from './text-input.ts';
+import { readTextFile, WrongInput } from './text-input.ts';
 import type { UsedSetting } from './used-settings.ts';
 
 const FILE = 'enabled_plugins';
@@ -27,10 +28,15 @@ export function pluginsFile(config: Config): string | undefined {
   return directory ? join(directory, FILE) : undefined;
 }
 
-/** The names in the file, which has the form `[rabbitmq_management,rabbitmq_stream].` Undefined if it cannot be read. */
+/**
+ * The names in the file, which has the form `[rabbitmq_management,rabbitmq_stream].` Undefined if there is no such file. Throws `WrongInput`
+ * if it cannot be read.
+ */
 export function pluginsIn(path: string): readonly string[] | undefined {
+  if (!existsSync(path) || statSync(path).isDirectory()) return undefined;
   const input = readTextFile(path);
-  return input.ok ? (input.value.replace(/%.*/g, '').match(/\w+/g) ?? []) : undefined;
+  if (!input.ok) throw new WrongInput(`${path} ${input.error}`);
+  return input.value.replace(/%.*/g, '').match(/\w+/g) ?? [];
 }
 
 /** The optional plugins whose functions are on. */

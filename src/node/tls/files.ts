@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { attempt } from '../../lib/attempt.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
-import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
+import { certificatesIn, NO_CERTIFICATE } from '../../service-definitions/shovel/tls-options.ts';
 import type { TlsFiles } from '../config/tls-options.ts';
 import { refusalByPeers } from './peer-check.ts';
 import { ownCertificate } from './pem.ts';
@@ -71,8 +71,7 @@ function parseTls(files: TlsFiles, { certificate, key, authority }: TlsContents)
   if (!read.ok) return read;
   const own = read.value;
   const authorities = authoritiesIn(authority);
-  if (authorities === undefined)
-    return failed(`"tls.authorityFile" ${files.authorityFile} holds no certificate (PEM or DER)`);
+  if (authorities === undefined) return failed(`"tls.authorityFile" ${files.authorityFile} ${NO_CERTIFICATE}`);
   const options: SecureContextOptions = {
     cert: own.cert,
     key: own.key,

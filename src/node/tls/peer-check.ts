@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { Duplex, PassThrough } from 'node:stream';
+import { duplexPair } from 'node:stream';
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from 'node:tls';
 import { findHostMismatch } from '../../replication/transport/link-security.ts';
 import { parseAddress } from '../../replication/transport/peer-address.ts';
@@ -38,20 +38,17 @@ export async function refusalByPeers(
   );
 }
 
-/** The types of Node.js lack this documented form of `Duplex.from`, and Node.js 20.15 has no `duplexPair`. */
-const duplexOf = (readable: PassThrough, writable: PassThrough): Duplex => Duplex.from({ readable, writable } as never);
-
 /** Performs a handshake in memory, with this node on both sides, so that OpenSSL applies the same rules as on a link. */
 async function handshakeFault(options: SecureContextOptions, host: string): Promise<string | undefined> {
-  const [there, back] = [new PassThrough(), new PassThrough()];
+  const [there, back] = duplexPair();
   const server = createServer({ ...options, requestCert: true, rejectUnauthorized: false });
   const accepted = new Promise<TLSSocket>((resolve, reject) =>
     server.on('secureConnection', resolve).on('tlsClientError', reject),
   );
-  server.emit('connection', duplexOf(there, back));
+  server.emit('connection', there);
   const client = connect({
     ...options,
-    socket: duplexOf(back, there),
+    socket: back,
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   });

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { ENCODING_ADVICE } from '../../service-definitions/shovel/tls-options.ts';
 import type { OAuthConfig } from '../config/login-options.ts';
 import { readAuthorities } from '../tls/pem.ts';
 import { KeyRing, readKeys } from './key-ring.ts';
@@ -18,7 +19,8 @@ export async function readTokenFiles({ authorityFile, signingKeys }: OAuthConfig
     const keys = await Promise.all(
       Array.from(signingKeys, async ([id, file]) => {
         const found = readKeys(await readFile(file), id);
-        if (found.length === 0) throw new Error(`${file} holds no public key (PEM, DER, JWK or a set of JWK)`);
+        if (found.length === 0)
+          throw new Error(`${file} holds no public key (PEM, DER, JWK or a set of JWK); ${ENCODING_ADVICE}`);
         return found;
       }),
     );

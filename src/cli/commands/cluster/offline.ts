@@ -1,8 +1,9 @@
-import { statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { attempt } from '../../../lib/attempt.ts';
 import type { Config } from '../../../node/config/config.ts';
 import { type Environment, environmentName, withoutLineBreak } from '../../../node/config/environment.ts';
-import { readTextFile, WrongInput } from '../../../node/config/text-input.ts';
+import { decodeText, WrongInput } from '../../../node/config/text-input.ts';
 import { createLogger, type RootLogger } from '../../../node/log/logging.ts';
 import { givenConfig, settingInFile } from '../../lib/configuration.ts';
 import { INSTALLED_DIRECTORY, parseEnvironmentFile } from '../../lib/installed-node.ts';
@@ -14,8 +15,12 @@ const SETTINGS = ['nodeName', 'dataDir', 'listen.clusterAddress', 'standby', 'di
 
 /** The variables of the installed service; none if this user may not read them. */
 function serviceVariables(): Environment {
-  const input = readTextFile(join(INSTALLED_DIRECTORY, 'environment'));
-  return input.ok ? parseEnvironmentFile(input.value) : {};
+  const path = join(INSTALLED_DIRECTORY, 'environment');
+  const bytes = attempt(() => readFileSync(path));
+  if (bytes === undefined) return {};
+  const input = decodeText(bytes);
+  if (!input.ok) throw new WrongInput(`${path} ${input.error}`);
+  return parseEnvironmentFile(input.value);
 }
 
 /** With the configuration file of the installed service, a command has its variables, too. */

@@ -24,7 +24,7 @@ it('knows what the node here is told: by the environment, its variables and its 
 
 it('advises root only for a file that it may not read', () => {
   writeFileSync(join(directory, 'environment'), Buffer.from([0x41, 0x3d, 0xff]));
-  const error = expect.stringMatching(/not valid UTF-8((?!root).)*$/);
+  const error = expect.stringMatching(/not text in UTF-8((?!root).)*$/);
   expect(readInstalledConfig({}, directory)).toEqual({ ok: false, error });
 });
 
