@@ -71,38 +71,28 @@ async function authorityFault(option: string, path: string): Promise<string | un
   return read.ok ? undefined : read.error;
 }
 
-/**
- * A port in use is only a warning, because the node with this configuration may be running. So is any fault of a port for streams, because
- * 0.5.0 accepts all their addresses in `rabbitmq.conf`.
- */
+/** A port in use is only a warning, because the node with this configuration may be running. */
 async function checkPorts(
   { listen, tls }: Config,
   { all, amqp, cluster }: ListenAddresses,
 ): Promise<Result<readonly string[], string>> {
   const names = PORT_NAMES.filter(name => tls.certificateFile !== '' || !name.endsWith('Tls'));
   const places = [
-    ...cluster.map(host => ({ name: 'cluster', host, port: listen.clusterPort })),
-    ...names.flatMap(name =>
-      socketsOf(listen, name, name.startsWith('amqp') ? amqp : all).map(one => ({ name, ...one })),
-    ),
+    ...cluster.map(host => ({ host, port: listen.clusterPort })),
+    ...names.flatMap(name => socketsOf(listen, name, name.startsWith('amqp') ? amqp : all)),
   ];
   const used = new Map<string, Set<number>>();
-  const faults: string[] = [];
-  for (const { name, host, port } of places) {
+  for (const { host, port } of places) {
     const code = port === 0 ? undefined : await listenFault(host, port);
     if (code === 'EADDRINUSE') used.set(host, (used.get(host) ?? new Set()).add(port));
-    else if (code !== undefined) {
-      const fault = `the node cannot listen on port ${port} of ${host}: ${code}`;
-      if (!name.startsWith('stream')) return failed(fault);
-      faults.push(fault);
-    }
+    else if (code !== undefined) return failed(`the node cannot listen on port ${port} of ${host}: ${code}`);
   }
   const warnings = Array.from(used, ([host, ports]) => {
     const named =
       ports.size === 1 ? `port ${[...ports][0]} of ${host} is` : `ports ${[...ports].join(', ')} of ${host} are`;
     return `${named} in use, by this node or another program`;
   });
-  return succeeded([...faults, ...warnings]);
+  return succeeded(warnings);
 }
 
 function listenFault(host: string, port: number): Promise<string | undefined> {

@@ -777,13 +777,11 @@ describe('a file that is newer than its cluster', () => {
   });
   afterAll(() => node.remove());
 
-  it('stops a new cluster with a protection that it cannot follow, but neither a node with data nor its command line', async () => {
-    expect(await node.start(text, [])).toBe(false);
-    expect(node.log).toMatch(/line 1 of .*trust_store\.directory/);
+  it('stops a node with a protection that it cannot follow, also if it has data', async () => {
     expect(await node.start('', [])).toBe(true);
     await node.stop();
-    expect(await node.start(text, [])).toBe(true);
-    expect(await node.run('status')).toMatch(/error.*does not follow line 1 of .*trust_store\.directory/i);
+    expect(await node.start(text, [])).toBe(false);
+    expect(node.log).toMatch(/line 1 of .*trust_store\.directory/);
   });
 
   it.each(['default_pass = ada', ''])(

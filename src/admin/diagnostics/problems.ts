@@ -459,10 +459,6 @@ function* ofConfigurations({ nodes, standbys }: Facts): Generator<Problem> {
 function* ofLogins({ nodes }: Facts): Generator<Problem> {
   for (const { name, facts } of nodes) {
     const { slowed = [], issuerTrouble, directoryTrouble } = facts?.logins ?? {};
-    for (const line of facts?.unfollowed ?? []) {
-      const next = 'protect the cluster in another way, then remove the line and restart the node';
-      yield { level: 'error', text: `node ${name} does not follow ${line}`, next, about: { kind: 'node', name } };
-    }
     if (issuerTrouble !== undefined) {
       const text = `node ${name} cannot get the keys of the token issuer: ${issuerTrouble}`;
       const next =

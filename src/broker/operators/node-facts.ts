@@ -114,8 +114,6 @@ export interface NodeFacts {
   readonly totals: NodeTotals;
   readonly trends: Trends;
   readonly logins: LoginFacts;
-  /** Sentences about protections in the configuration that the node cannot give. Missing before 0.5.0. */
-  readonly unfollowed?: readonly string[];
   /** Missing before 0.6.0. */
   readonly configurationProblems?: readonly ConfigurationProblem[];
   /** Absent unless the node is stopping. */

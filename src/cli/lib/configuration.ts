@@ -205,7 +205,7 @@ function readTogether(
   for (;;) {
     try {
       const converted = convertRabbitmqConf(readConf(files, environment, skipped), options);
-      const { document, ignored, unfollowed } = converted;
+      const { document, ignored } = converted;
       const result = parseConfig(
         { ...document, ...(isRecord(own) ? own : {}) },
         withoutOverridden(environment, document),
@@ -215,9 +215,7 @@ function readTogether(
       const warnings = [...skipped.values(), ...converted.warnings];
       if (ignored.length > 0)
         warnings.push(`these keys of rabbitmq.conf have no equivalent and no effect: ${ignored.join(', ')}`);
-      if (unfollowed.length > 0)
-        foundingFault ??= `${unfollowed[0]}; remove the line to start a new cluster without this protection`;
-      return { result: succeeded({ ...result.value, unfollowed, foundingFault, ignoredKeys: ignored }), warnings };
+      return { result: succeeded({ ...result.value, foundingFault, ignoredKeys: ignored }), warnings };
     } catch (error) {
       // A command that starts no node may lack the variables in a line, because only the node's start script sets them.
       if (error instanceof WrongLine && only !== undefined && !skipped.has(error.line.place)) {

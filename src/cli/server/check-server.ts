@@ -18,8 +18,7 @@ export async function checkServer(flags: ReadonlyMap<string, string>): Promise<n
   const say = (_: object, text: string): void => void complain(text);
   const checked = await checkStart(config, { info: () => {}, warn: say, error: say });
   if (!checked.ok) return complain(checked.error);
-  for (const warning of [...configWarnings(flags.get('config'), config), ...config.unfollowed, ...checked.value])
-    complain(warning);
+  for (const warning of [...configWarnings(flags.get('config'), config), ...checked.value]) complain(warning);
   print(`${textTable(COLUMNS, usedSettings(config))}\n\nA node can start with this configuration.\n`);
   return EXIT_OK;
 }

@@ -40,7 +40,6 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
   // A warning may be about the loss of data, so no log level hides it.
   const level = config.log.level === 'error' ? 'error' : 'warn';
   for (const warning of configWarnings(flags.get('config'), config)) logger[level]({}, warning);
-  for (const line of config.unfollowed) logger.error({}, line);
   const clock = new SystemClock();
 
   return new Promise<number>(resolve => {

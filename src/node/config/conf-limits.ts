@@ -77,7 +77,7 @@ function convertClusterName(conf: ConfSettings): void {
   const line = conf.take('cluster_name');
   if (line === undefined) return;
   if (conf.isMounted && conf.isGiven('peers') && !conf.isGiven('clusterName')) {
-    // Nodes of releases that do not read mounted files have the default name, and would refuse this one.
+    // A cluster that was formed without the mounted files has stored the default name, and would refuse this one.
     conf.warn(line, 'it has no effect on a node with peers; set WARREN_CLUSTER_NAME on all nodes');
     return;
   }

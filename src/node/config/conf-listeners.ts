@@ -2,13 +2,14 @@ import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { ADDRESSES, CLIENT_PORTS, type ListenerName, type PortName, portOption } from './client-ports.ts';
 import type { ConfLine } from './conf-lines.ts';
-import { type ConfSettings, isOn, refuse } from './conf-settings.ts';
+import { type ConfSettings, refuse } from './conf-settings.ts';
 import { OFF } from './option-kinds.ts';
 
 const hasNewerAddresses = Object.values(networkInterfaces()).some(all => all?.some(({ family }) => family === 'IPv6'));
 /** Where a listener without an address listens: at all addresses of the machine. */
 export const EVERYWHERE = hasNewerAddresses ? '::' : '0.0.0.0';
 const ADDRESS = /^(?:(.+):)?(\d{1,5})$/;
+export const NEEDS_CERTIFICATE = 'a port with TLS needs ssl_options.certfile and ssl_options.keyfile';
 const WANTED_ADDRESS = 'it must be a port, or an IP address with a port';
 
 /** Sections with lists of listeners, and the ports of Warren. */
@@ -78,7 +79,7 @@ export function convertListeners(conf: ConfSettings): ConfLine | undefined {
 
 /**
  * Converts the listeners of the stream protocol, after those of AMQP and the certificate. Its other keys open the usual port, unless that of
- * AMQP may be off. Earlier releases start with any of these lines, so a wrong one is only a warning.
+ * AMQP may be off.
  */
 export function convertStreamListeners(conf: ConfSettings): void {
   const has = (path: string): boolean => conf.document[path] !== undefined || conf.isGiven(path);
@@ -89,15 +90,12 @@ export function convertStreamListeners(conf: ConfSettings): void {
   if (isImplied) setListenAddresses(conf, 'stream', [[{ port: CLIENT_PORTS.stream.port }, undefined]]);
   for (const [section, port] of STREAM_LISTS) {
     const none = conf.take(section);
-    const places = conf.takeAll(section).flatMap(line => {
-      const address = readAddress(line);
-      if (address === undefined) conf.warn(line, `it has no effect; ${WANTED_ADDRESS}`);
-      else if (port === 'stream' || has('tls.certificateFile')) return [[address, line] as const];
-      else conf.warn(line, 'it has no effect without ssl_options.certfile');
-      return [];
+    const places = conf.takeAll(section).map(line => {
+      if (port === 'streamTls' && !has('tls.certificateFile')) refuse(line, NEEDS_CERTIFICATE);
+      return [addressOf(line), line] as const;
     });
     if (none?.value === 'none') conf.set(portOption(port), OFF, none);
-    else if (none !== undefined) conf.warn(none, 'it has no effect; it must be none, or a name must follow the key');
+    else if (none !== undefined) refuse(none, 'it must be none, or a name must follow the key');
     else if (places.length > 0) setListenAddresses(conf, port, places);
   }
 }
@@ -105,12 +103,8 @@ export function convertStreamListeners(conf: ConfSettings): void {
 /** RabbitMQ demands the header from all addresses, at the ports of single protocols. */
 function convertProxies(conf: ConfSettings): void {
   const proxied = PROXIED.flatMap(([key, listener]) => {
-    const line = conf.take(key);
-    if (line === undefined) return [];
-    // Release 0.5.0 starts with any value of the key for streams.
-    if (listener !== 'stream' || /^(true|false)$/.test(line.value)) return isOn(line) ? { listener, line } : [];
-    conf.warn(line, 'it has no effect; it must be true or false');
-    return [];
+    const flag = conf.takeFlag(key);
+    return flag?.isOn ? { listener, line: flag.line } : [];
   });
   const line = proxied[0]?.line;
   if (line === undefined || conf.isGiven('listen.proxies')) return;
@@ -127,13 +121,11 @@ interface ListenAddress {
   readonly port: number;
 }
 
-const addressOf = (line: ConfLine): ListenAddress => readAddress(line) ?? refuse(line, WANTED_ADDRESS);
-
-function readAddress(line: ConfLine): ListenAddress | undefined {
+function addressOf(line: ConfLine): ListenAddress {
   const [, host, port] = ADDRESS.exec(line.value) ?? [];
   const address = host?.replace(/^\[(.*)\]$/, '$1');
   const isWrong = port === undefined || Number(port) > 65_535 || (address !== undefined && isIP(address) === 0);
-  return isWrong ? undefined : { host: address, port: Number(port) };
+  return isWrong ? refuse(line, WANTED_ADDRESS) : { host: address, port: Number(port) };
 }
 
 /** Converts `SECTION.listener`, or `SECTION.ip` and `SECTION.port`. */

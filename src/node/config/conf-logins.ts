@@ -125,7 +125,7 @@ function checkHttpBackends(conf: ConfSettings): void {
   const isSame = listOf(section) === (listOf('auth_backends') || '.1 internal');
   const [first] = lines(section).map(({ key }) => conf.take(key));
   if (first === undefined || (isSame && !conf.isGiven('auth.order'))) return;
-  conf.cannotFollow(first, 'the HTTP API and the web UI have the same login methods as the other protocols');
+  refuse(first, 'the HTTP API and the web UI have the same login methods as the other protocols');
 }
 
 function methodOf(line: ConfLine): string {

@@ -1,5 +1,5 @@
 import type { ConfLine } from './conf-lines.ts';
-import { type ConfSettings, refuse } from './conf-settings.ts';
+import { refuse } from './conf-settings.ts';
 import { distanceOfOne } from './given-keys.ts';
 
 const HTTP_SECTIONS = ['management', 'prometheus', 'web_mqtt', 'web_stomp'];
@@ -24,6 +24,12 @@ function off(key: string): readonly [string, readonly string[]] {
   return [key, ['false']];
 }
 
+/** Protections that Warren lacks, each with what a node does instead. */
+const LACKING: ReadonlyMap<string, string> = new Map([
+  ['trust_store', 'a node of Warren accepts all certificates of its authority, and has no list of single ones'],
+  ['mqtt.ssl_cert_client_id_from', "a node of Warren does not compare a client's id with its certificate"],
+]);
+
 /** Keys and sections that decide who can reach what, and how much. The node does not start with one that it cannot follow. */
 const PROTECTING: readonly string[] = [
   ...['anonymous_login_user', 'auth_backends', 'auth_ldap', 'auth_mechanisms', 'auth_oauth2', 'credential_validator'],
@@ -34,6 +40,7 @@ const PROTECTING: readonly string[] = [
   ...['management.disable_basic_auth', 'management.oauth_disable_basic_auth', 'management.restrictions'],
   ...['management.listener', 'prometheus.authentication'],
   ...HTTP_SECTIONS.flatMap(section => [`${section}.tcp`, `${section}.ssl`]),
+  ...LACKING.keys(),
 ];
 /** Exceptions: details of connections to other servers, and permissions that Warren does not give. */
 const HARMLESS: readonly string[] = [
@@ -61,27 +68,13 @@ const SERVER_OPTIONS = new Set([
 
 const isIn = (key: string, section: string): boolean => key === section || key.startsWith(`${section}.`);
 
-/** Keys and sections that decide who can log in, and that earlier releases accepted without an effect. */
-const UNFOLLOWED: readonly (readonly [section: string, why: string])[] = [
-  ['trust_store', 'a node of Warren accepts all certificates of its authority, and has no list of single ones'],
-  ['mqtt.ssl_cert_client_id_from', "a node of Warren does not compare a client's id with its certificate"],
-];
-
-/** Takes the lines of `UNFOLLOWED`, and notes the first one of each section. */
-export function noteUnfollowed(conf: ConfSettings): void {
-  for (const [section, why] of UNFOLLOWED) {
-    const lines = conf.rest().filter(({ key }) => isIn(key, section));
-    for (const { words } of lines) conf.take(words.join('.'));
-    if (lines.length > 0) conf.cannotFollow(lines[0]!, why);
-  }
-}
-
 /** Returns whether the setting has no effect. Refuses it if it protects something, also if the name of its section is misspelt. */
 export function hasNoEffect(line: ConfLine): boolean {
   const key = line.words.join('.');
   if (FOLLOWED.get(key)?.includes(line.value) === true) return false;
   if (HARMLESS.some(section => isIn(key, section)) || SERVER_OPTIONS.has(line.words.at(-1)!)) return true;
-  if (PROTECTING.some(section => isIn(key, section))) refuse(line);
+  const protection = PROTECTING.find(section => isIn(key, section));
+  if (protection !== undefined) refuse(line, LACKING.get(protection));
   const [first] = line.words;
   const meant = PROTECTING.map(section => section.split('.')[0]!).find(
     name => distanceOfOne(name, first!) && name !== first,

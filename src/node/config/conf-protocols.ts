@@ -1,7 +1,6 @@
 import { setNearest } from './conf-limits.ts';
-import type { ConfSettings } from './conf-settings.ts';
+import { type ConfSettings, refuse } from './conf-settings.ts';
 import { OPTIONS } from './config.ts';
-import { unresolvedReference } from './environment.ts';
 
 /** Keys whose values are used as they are, and the paths of Warren's settings. */
 const SAME: Readonly<Record<string, string>> = {
@@ -34,7 +33,7 @@ const NUMBERS: readonly (readonly [key: string, path: string, factor: number])[]
   ['stream.heartbeat', 'streamHeartbeatSeconds', 1],
 ];
 
-/** Converts the defaults of single protocols. Earlier releases start with any value of these keys, so a wrong one is only a warning. */
+/** Converts the defaults of single protocols. */
 export function convertProtocols(conf: ConfSettings): void {
   for (const [key, path] of Object.entries(SAME)) {
     const line = conf.take(key);
@@ -43,11 +42,8 @@ export function convertProtocols(conf: ConfSettings): void {
     const text = typeof fallback === 'boolean' ? line.value.toLowerCase() : line.value;
     // A type of queues may be named by its module.
     const value = path === 'defaultQueueType' ? text.replace(/^rabbit_(\w+)_queue$/, '$1') : text;
-    if (parse(value) === undefined) conf.warn(line, `it has no effect; it must be ${wanted}`);
-    // Release 0.5.0 starts with any value of these keys.
-    else if (/^(stream|event_exchange)\./.test(key) && unresolvedReference(value))
-      conf.warn(line, 'it has no effect; a variable is written as $(NAME)');
-    else conf.set(path, value, line);
+    if (parse(value) === undefined) refuse(line, `it must be ${wanted}`);
+    conf.set(path, value, line);
   }
   for (const [key, path, factor] of NUMBERS) {
     const line = conf.take(key);
@@ -56,6 +52,6 @@ export function convertProtocols(conf: ConfSettings): void {
     const isUnlimited = line.value === 'infinity' || (/prefetch|frame_max/.test(key) && line.value === '0');
     if (isUnlimited) setNearest(conf, path, Number.POSITIVE_INFINITY, line);
     else if (/^\d+$/.test(line.value)) setNearest(conf, path, Number(line.value) * factor, line);
-    else conf.warn(line, 'it has no effect; it must be a whole number');
+    else refuse(line, 'it must be a whole number');
   }
 }

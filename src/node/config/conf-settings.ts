@@ -11,8 +11,6 @@ export class ConfSettings {
   readonly sources = new Map<string, ConfLine>();
   /** Sentences about values that have another effect than in RabbitMQ. */
   readonly warnings: string[] = [];
-  /** Sentences about lines that protect something, and that the node cannot follow although earlier releases accepted them. */
-  readonly unfollowed: string[] = [];
   /** Whether all files were found in the image. Where they say nothing, its defaults apply, not those of RabbitMQ. */
   readonly isMounted: boolean;
   readonly #lines: readonly ConfLine[];
@@ -67,10 +65,6 @@ export class ConfSettings {
 
   warn(line: ConfLine, text: string): void {
     this.warnings.push(`${shown(line)}: ${text}`);
-  }
-
-  cannotFollow(line: ConfLine, text: string): void {
-    this.unfollowed.push(`${shown(line)}: ${text}`);
   }
 
   /** The lines that have not been taken. */

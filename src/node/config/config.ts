@@ -141,8 +141,6 @@ export interface Config extends ProtocolConfig {
   readonly stopTimeoutMs: number;
   /** The settings that this configuration results from, for operators. */
   readonly settings: readonly UsedSetting[];
-  /** Sentences about lines of RabbitMQ's files that protect something, and that the node cannot follow. */
-  readonly unfollowed: readonly string[];
   /** The keys of RabbitMQ's files that have no effect. */
   readonly ignoredKeys?: readonly string[];
   /** Why no new cluster may be formed with these files. Nodes of an existing cluster start, also with an empty data directory. */
@@ -458,7 +456,6 @@ function build(
     pushHosts: list('push.hosts'),
     tracing: buildTracing(values),
     stopTimeoutMs: number('stopTimeoutMs'),
-    unfollowed: [],
     log: { level: string('log.level') as LogLevel, format: string('log.format') as 'json' | 'text' | 'auto' },
   };
 }

@@ -1,8 +1,8 @@
 import { convertLimits } from './conf-limits.ts';
 import type { ConfLine } from './conf-lines.ts';
-import { convertListeners, convertStreamListeners } from './conf-listeners.ts';
+import { convertListeners, convertStreamListeners, NEEDS_CERTIFICATE } from './conf-listeners.ts';
 import { convertLogins } from './conf-logins.ts';
-import { hasNoEffect, noteUnfollowed } from './conf-protections.ts';
+import { hasNoEffect } from './conf-protections.ts';
 import { convertProtocols } from './conf-protocols.ts';
 import { ConfSettings, refuse } from './conf-settings.ts';
 import { convertTls } from './conf-tls.ts';
@@ -70,8 +70,6 @@ export interface ConvertedConf {
   readonly ignored: readonly string[];
   /** Sentences about values that have another effect than in RabbitMQ. */
   readonly warnings: readonly string[];
-  /** Sentences about lines that protect something, and that the node cannot follow. */
-  readonly unfollowed: readonly string[];
 }
 
 export interface ConversionOptions {
@@ -92,12 +90,11 @@ export function convertRabbitmqConf(
   const encrypted = convertListeners(conf);
   convertTls(conf);
   if (encrypted !== undefined && conf.document['tls.certificateFile'] === undefined && !isGiven('tls.certificateFile'))
-    refuse(encrypted, 'a port with TLS needs ssl_options.certfile and ssl_options.keyfile');
+    refuse(encrypted, NEEDS_CERTIFICATE);
   convertLogins(conf);
   convertLimits(conf, memoryBytes);
   convertProtocols(conf);
   convertStreamListeners(conf);
-  noteUnfollowed(conf);
   for (const [key, path] of Object.entries(SAME)) {
     const line = conf.take(key);
     if (line !== undefined) conf.set(path, line.value, line);
@@ -118,10 +115,10 @@ export function convertRabbitmqConf(
   const order = (conf.document['auth.order'] ?? []) as readonly string[];
   const isUsed = (name: string): boolean =>
     isGiven('auth.order') || !PLUGINS.some(([section, method]) => name.startsWith(section) && !order.includes(method));
-  const { sources, warnings, unfollowed } = conf;
+  const { sources, warnings } = conf;
   const document = Object.fromEntries(Object.entries(conf.document).filter(([path]) => isUsed(path)));
   const rest = conf.rest().filter(({ key }) => isUsed(key));
-  return { document, sources, warnings, unfollowed, ignored: rest.filter(hasNoEffect).map(({ key }) => key) };
+  return { document, sources, warnings, ignored: rest.filter(hasNoEffect).map(({ key }) => key) };
 }
 
 /** Lists have the order of the file. */

@@ -97,7 +97,6 @@ export class OwnFacts {
       totals: this.#deps.totals(),
       trends: this.#deps.trends(),
       logins: this.#deps.logins(),
-      unfollowed: this.#config.unfollowed,
       configurationProblems: [this.#config.volumeProblem ?? [], this.#deps.problems()].flat(),
     };
   }

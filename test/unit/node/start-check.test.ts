@@ -17,8 +17,7 @@ function checkWithForeign(name: string) {
   return checkStart(config.value, SILENT);
 }
 
-it('only warns of an address for streams that the machine lacks, because 0.5.0 accepts it', async () => {
+it.each(['amqp', 'stream'])('refuses an address for %s that the machine lacks', async name => {
   const fault = `the node cannot listen on port 5552 of ${FOREIGN}: EADDRNOTAVAIL`;
-  expect(await checkWithForeign('stream')).toEqual({ ok: true, value: [fault] });
-  expect(await checkWithForeign('amqp')).toEqual({ ok: false, error: fault });
+  expect(await checkWithForeign(name)).toEqual({ ok: false, error: fault });
 });

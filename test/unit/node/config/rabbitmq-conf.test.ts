@@ -214,23 +214,36 @@ it.each([600, 0])('heartbeat = %i is the interval that clients are offered', sec
 });
 
 it.each([
-  ['trust_store.directory = /certificates\ntrust_store.refresh_interval = 30', 1],
-  ['mqtt.ssl_cert_client_id_from = subject_alternative_name', 1],
-  ['auth_backends.1 = ldap\nauth_backends.2 = internal\nhttp_dispatch.auth_backends.1 = internal', 1],
-  ['auth_backends.1 = ldap\nhttp_dispatch.auth_backends.1 = rabbit_auth_backend_ldap', 0],
-  ['http_dispatch.auth_backends.1 = internal', 0],
-])('a protection that the node cannot give is named: %j', (text, count) => {
-  const { unfollowed, ignored } = convert(text);
-  expect([unfollowed.length, ignored]).toEqual([count, []]);
+  ['trust_store.directory = /certificates', 'accepts all certificates of its authority'],
+  ['trust_stor.directory = /certificates', 'did you mean trust_store?'],
+  ['mqtt.ssl_cert_client_id_from = subject_alternative_name', "does not compare a client's id"],
+  [
+    'auth_backends.1 = ldap\nauth_backends.2 = internal\nhttp_dispatch.auth_backends.1 = internal',
+    'the same login methods',
+  ],
+  ['default_queue_type = stream', 'it must be'],
+  ['mqtt.prefetch = many', 'it must be a whole number'],
+  ['stomp.default_nack_requeue = no', 'it must be true or false'],
+  ['stream.proxy_protocol = yes', 'it must be true or false'],
+  ['stream.listeners.tcp = 5552', 'it must be none'],
+  ['stream.listeners.tcp.1 = here', 'must be a port'],
+  ['stream.listeners.ssl.1 = 5551', 'needs ssl_options.certfile'],
+])('refuses a protection that the node cannot give, or a wrong value: %j', (text, reason) => {
+  expect(() => convert(text)).toThrow(reason);
 });
 
 it.each([
-  'default_queue_type = stream',
-  'anonymous_login_pass = encrypted:AAAA',
-  'mqtt.prefetch = many',
-  'stomp.default_nack_requeue = no',
-])('a line with which earlier releases started is a warning, not an error: %j', text => {
-  expect(convert(text)).toMatchObject({ document: settingsOf(''), warnings: [expect.stringContaining('no effect')] });
+  'auth_backends.1 = ldap\nhttp_dispatch.auth_backends.1 = rabbit_auth_backend_ldap',
+  'http_dispatch.auth_backends.1 = internal',
+])('the HTTP API may have the login methods of the other protocols: %j', text => {
+  expect(convert(text)).toMatchObject({ ignored: [], warnings: [] });
+});
+
+it('warns of an encrypted password for anonymous logins', () => {
+  expect(convert('anonymous_login_pass = encrypted:AAAA')).toMatchObject({
+    document: settingsOf(''),
+    warnings: [expect.stringContaining('no effect')],
+  });
 });
 
 it('the anonymous user is that of MQTT, and of AMQP 1.0 if its mechanism is listed', () => {
