@@ -28,3 +28,7 @@ it('copies as much as there is, wherever it lies, and no further bytes', async (
     ),
   );
 });
+
+it.each([10, 1_000])('never cuts off %i bytes that do not fit', length => {
+  expect(() => copyBytes(new Uint8Array(length), new Uint8Array(length), 1)).toThrow();
+});
