@@ -7,8 +7,9 @@ import type { Random } from '../lib/random.ts';
 import { failed, succeeded } from '../lib/result.ts';
 import { GrpcTransport } from '../replication/transport/grpc-transport.ts';
 import { LinkController } from '../replication/transport/link-controller.ts';
+import type { PeerAddress } from '../replication/transport/transport.ts';
 import { linkControllerOptions, transportBounds } from './cluster-options.ts';
-import type { Config } from './config/config.ts';
+import { type Config, hasSecret } from './config/config.ts';
 import { type OpenedPort, remedy } from './listeners/open-port.ts';
 import type { RootLogger } from './log/logging.ts';
 import type { NodeResources } from './resources.ts';
@@ -31,7 +32,8 @@ export class NodeNetwork {
   /** Makes sure that no node starts with this data directory again, and ends this node after the time. */
   readonly supersede: (reason: string, endsInMs: number) => void;
   readonly #linkController: LinkController;
-  readonly #transport: GrpcTransport;
+  /** Undefined without a secret, because nothing would tell other nodes from strangers. */
+  readonly #transport: GrpcTransport | undefined;
   readonly #logger: RootLogger;
   readonly #hosts: readonly string[];
   readonly #isTls: boolean;
@@ -62,7 +64,7 @@ export class NodeNetwork {
         address: ownAddress(config, addresses.cluster[0]!),
         peers: config.peers,
         isStandby: config.standby,
-        hasSecret: config.secret !== '',
+        hasSecret: hasSecret(config),
         foundingFault: config.foundingFault,
       },
       {
@@ -81,6 +83,7 @@ export class NodeNetwork {
     });
     const security = linkSecurity(identity, logger, config.tls, ownHost(config));
     this.#isTls = security !== undefined;
+    if (!hasSecret(config)) return;
     this.#transport = new GrpcTransport(
       {
         listenHosts: addresses.cluster,
@@ -98,10 +101,14 @@ export class NodeNetwork {
     );
   }
 
-  /** Opens the port for other nodes. */
+  /** Opens the port for other nodes. Returns 0 if it stays closed. */
   async listen(): Promise<OpenedPort> {
     if (this.#isCopy) {
       this.#logger.info({}, 'this node is a copy of a standby, and has no links to other nodes');
+      return succeeded(0);
+    }
+    if (this.#transport === undefined) {
+      this.#logger.info({}, 'this node has no "secret", so its port for other nodes stays closed');
       return succeeded(0);
     }
     const started = await this.#transport.start();
@@ -122,7 +129,10 @@ export class NodeNetwork {
 
   /** Connects to the other nodes. */
   dial(): void {
-    if (!this.#isCopy) this.links.begin(this.#transport);
+    if (this.#isCopy) return;
+    const addPeer = ({ nodeName: peer }: PeerAddress): void =>
+      this.links.refused(peer, 'this node has no "secret"; give all nodes and standbys the same one');
+    this.links.begin(this.#transport ?? { addPeer, removePeer: () => {} });
   }
 
   /** Keeps the links open until the process ends, which the other nodes notice at once. */
@@ -132,8 +142,8 @@ export class NodeNetwork {
   }
 
   /** Called after `stop` if the process continues. */
-  close(): Promise<void> {
-    return this.#transport.close();
+  async close(): Promise<void> {
+    await this.#transport?.close();
   }
 }
 

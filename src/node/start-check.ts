@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import type { Logger } from '../lib/logger.ts';
 import { failed, type Result, succeeded } from '../lib/result.ts';
 import { PORT_NAMES, socketsOf } from './config/client-ports.ts';
-import type { Config } from './config/config.ts';
+import { type Config, hasSecret } from './config/config.ts';
 import { givenDefinitions } from './definitions/definitions-file.ts';
 import { type ListenAddresses, listenAddresses } from './listeners/listen-addresses.ts';
 import { readStoredFormation, unusableDirectory } from './store/stored-formation.ts';
@@ -19,7 +19,7 @@ export async function checkStart(config: Config, logger: Logger): Promise<Result
   const definitions = givenDefinitions(config);
   const definitionsFault = definitions?.ok === false ? definitions.error : undefined;
   // Without a secret, the node cannot belong to an existing cluster.
-  const isFounder = stored.value.formation === undefined && config.secret === '';
+  const isFounder = stored.value.formation === undefined && !hasSecret(config);
   const { standby, peers, nodeName } = config;
   const onlyJoins = standby || (peers.length > 0 && !peers.some(({ name }) => name === nodeName));
   const fault =
@@ -73,12 +73,13 @@ async function authorityFault(option: string, path: string): Promise<string | un
 
 /** A port in use is only a warning, because the node with this configuration may be running. */
 async function checkPorts(
-  { listen, tls }: Config,
+  config: Config,
   { all, amqp, cluster }: ListenAddresses,
 ): Promise<Result<readonly string[], string>> {
+  const { listen, tls } = config;
   const names = PORT_NAMES.filter(name => tls.certificateFile !== '' || !name.endsWith('Tls'));
   const places = [
-    ...cluster.map(host => ({ host, port: listen.clusterPort })),
+    ...(hasSecret(config) ? cluster : []).map(host => ({ host, port: listen.clusterPort })),
     ...names.flatMap(name => socketsOf(listen, name, name.startsWith('amqp') ? amqp : all)),
   ];
   const used = new Map<string, Set<number>>();

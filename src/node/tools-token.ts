@@ -1,6 +1,6 @@
 /**
  * The token with which the tools of a node without a secret log in, like Erlang's cookie. It is proved in the same way as the secret
- * (`SecretLogin`), but the port for other nodes does not know it. Each start writes a new one, so a copy of the directory opens nothing.
+ * (`SecretLogin`), but admits no other node. Each start writes a new one, so a copy of the directory opens nothing.
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { attempt } from '../lib/attempt.ts';
 import type { Logger } from '../lib/logger.ts';
 import { writeDurably } from '../storage/files/durable-file.ts';
-import { type Config, SECRET_LENGTH_MIN } from './config/config.ts';
+import { type Config, hasSecret } from './config/config.ts';
 
 const FILE = 'tools-token';
 const TOKEN = /^[0-9a-f]{64}$/;
@@ -21,7 +21,7 @@ export function readToolsToken(dataDir: string): string | undefined {
 
 /** Returns the secret of the cluster, or else a new token. The node must have locked its data directory. */
 export function loginSecret({ secret, dataDir }: Config, logger: Logger): string {
-  if (secret.length >= SECRET_LENGTH_MIN) return secret;
+  if (hasSecret({ secret })) return secret;
   const token = randomBytes(32).toString('hex');
   try {
     writeDurably(dataDir, FILE, Buffer.from(token));

@@ -47,7 +47,7 @@ it('says which port is in use when it cannot listen', async () => {
     throw new Error('not asked');
   });
   const transport = new GrpcTransport(
-    { listenHosts: ['127.0.0.1', '127.0.0.2'], listenPort: port, secret: '', bounds: BOUNDS },
+    { listenHosts: ['127.0.0.1', '127.0.0.2'], listenPort: port, secret: 'secret', bounds: BOUNDS },
     { listener, clock: new SystemClock(), random: new SeededRandom(1) },
   );
   opened.push(transport);
@@ -114,7 +114,7 @@ describe('a peer whose name has several addresses', () => {
       clusterState: new Uint8Array(0),
     }));
     const transport = new GrpcTransport(
-      { listenHosts: ['127.0.0.1'], listenPort: port, secret: '', bounds: BOUNDS },
+      { listenHosts: ['127.0.0.1'], listenPort: port, secret: 'secret', bounds: BOUNDS },
       { listener, clock: new SystemClock(), random: new SeededRandom(1), lookUp: async () => addresses },
     );
     opened.push(transport);

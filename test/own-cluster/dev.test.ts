@@ -80,7 +80,8 @@ it('shows the address of the port for other nodes, and gives no advice after the
   const headers = { authorization: `Basic ${btoa('guest:guest')}` };
   const overview = await fetch(`http://127.0.0.2:${15672 + offset}/api/overview`, { headers });
   const { listeners } = (await overview.json()) as { listeners: { protocol: string; ip_address: string }[] };
-  expect(listeners.find(({ protocol }) => protocol === 'clustering')).toMatchObject({ ip_address: '127.0.0.1' });
+  expect(listeners.find(({ protocol }) => protocol === 'amqp')).toMatchObject({ ip_address: '127.0.0.2' });
+  expect(listeners.map(({ protocol }) => protocol)).not.toContain('clustering');
 
   process.kill(Number(/pid (\d+)/.exec(output())![1]), 'SIGKILL');
   expect(await ended(child)).toBe(1);

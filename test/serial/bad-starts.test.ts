@@ -70,17 +70,17 @@ describe('a node that cannot start', () => {
   });
 
   it.each([
-    ['WARREN_LISTEN_AMQP_PORT', 'listen.amqpPort'],
-    ['WARREN_LISTEN_GRPC_PORT', 'listen.grpcPort'],
-    ['WARREN_LISTEN_CLUSTER_PORT', 'listen.clusterPort'],
-  ])('names the port of %s when another process has it', async (variable, option) => {
+    ['WARREN_LISTEN_AMQP_PORT', 'listen.amqpPort', {}],
+    ['WARREN_LISTEN_GRPC_PORT', 'listen.grpcPort', {}],
+    ['WARREN_LISTEN_CLUSTER_PORT', 'listen.clusterPort', { WARREN_SECRET: 'sixteen characters' }],
+  ])('names the port of %s when another process has it', async (variable, option, more) => {
     const taken = createServer();
     const port = await new Promise<number>(resolve => {
       taken.listen(0, '127.0.0.1', () => resolve((taken.address() as { port: number }).port));
     });
     try {
       await expectSentence(
-        run(['server'], alone(variable, { [variable]: String(port) })),
+        run(['server'], alone(variable, { [variable]: String(port), ...more })),
         new RegExp(`${port}.*${option}`),
       );
     } finally {

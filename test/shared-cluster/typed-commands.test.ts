@@ -170,7 +170,10 @@ it('says whether a node would start, and changes nothing', async () => {
   expect(right.out).toMatch(/\nA node can start with this configuration\.\n$/);
   expect(() => readFileSync(dataDir)).toThrow(/ENOENT/);
   const others = `listen: { host: 127.0.0.2, clusterHost: 127.0.0.1, clusterPort: ${cluster.ports[0]!.management}, managementPort: 0, metricsPort: 0, ${ports} }`;
-  expect((await check(`dataDir: ${dataDir}\n${others}\n`)).error).toMatch(/^warren: port \d+ of 127.0.0.1 is in use/);
+  expect((await check(`dataDir: ${dataDir}\n${others}\n`)).error).toBe('');
+  expect((await check(`dataDir: ${dataDir}\nsecret: sixteen characters\n${others}\n`)).error).toMatch(
+    /^warren: port \d+ of 127.0.0.1 is in use/,
+  );
   const { amqp, management } = cluster.ports[0]!;
   const several = `listen: { addresses: { amqp: "0 127.0.0.1:${management}", stomp: "127.0.0.1:${amqp}" }, clusterPort: 0, metricsPort: 0, grpcPort: 0, managementPort: 0, mqttPort: off, mqttWebPort: off, stompWebPort: off }`;
   expect((await check(`dataDir: ${dataDir}\n${several}\n`)).error).toBe(

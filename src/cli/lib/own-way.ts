@@ -1,7 +1,7 @@
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { SystemClock } from '../../lib/clock.ts';
 import { type Result, succeeded } from '../../lib/result.ts';
-import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
+import { type Config, hasSecret } from '../../node/config/config.ts';
 import type { TlsFiles } from '../../node/config/tls-options.ts';
 import { SECRET_HOLDER, secretPassword } from '../../node/secret-login.ts';
 import { readTlsFiles, understandTls } from '../../node/tls/files.ts';
@@ -12,13 +12,13 @@ import { readInstalledConfig } from './installed-node.ts';
 /** Returns the settings in the environment if they include a cluster's secret, as in a container of a node. */
 export function nodeSettings(): Config | undefined {
   const read = readToolConfig(undefined, process.env);
-  return read.ok && read.value.secret.length >= SECRET_LENGTH_MIN ? read.value : undefined;
+  return read.ok && hasSecret(read.value) ? read.value : undefined;
 }
 
 /** Returns the token of the node on this machine or in this container, if this user may read it. */
 export function installedToken(): string | undefined {
   const read = readInstalledConfig(process.env);
-  return read.ok && read.value.secret.length < SECRET_LENGTH_MIN ? readToolsToken(read.value.dataDir) : undefined;
+  return read.ok && !hasSecret(read.value) ? readToolsToken(read.value.dataDir) : undefined;
 }
 
 /** Returns a login with the secret as `user:password`. It is valid for a minute. */

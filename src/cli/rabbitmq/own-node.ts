@@ -7,7 +7,7 @@ import { parseJson } from '../../broker/policies/json-value.ts';
 import type { Answer, Method } from '../../http-api/paths.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
-import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
+import { type Config, hasSecret } from '../../node/config/config.ts';
 import { type Environment, withoutLineBreak } from '../../node/config/environment.ts';
 import { parseAddress, type SocketAddress } from '../../node/tls/node-links.ts';
 import { readToolsToken } from '../../node/tools-token.ts';
@@ -146,7 +146,7 @@ export class OwnNode {
   *logins(): Generator<string> {
     const { secret } = this.config;
     const { dataDir } = this;
-    if (dataDir !== undefined && secret.length >= SECRET_LENGTH_MIN) {
+    if (dataDir !== undefined && hasSecret(this.config)) {
       yield secretCredentials(secret);
       return;
     }

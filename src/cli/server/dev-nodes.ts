@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
 import { CLIENT_PORTS, isOffByDefault, PORT_NAMES, type PortName, portOption } from '../../node/config/client-ports.ts';
 import { environmentName } from '../../node/config/environment.ts';
@@ -8,8 +9,8 @@ import { CLOSING_MS } from '../../node/job-wait.ts';
 /** The maximum number of nodes of `warren dev`. */
 export const NODES_MAX = 3;
 const LOOPBACK = '127.0.0.1';
-/** The secret is public, because the nodes connect to each other only over loopback. */
-const DEV_SECRET = 'warren-dev-on-loopback';
+/** No data depends on the secret, so each run of `warren dev` has a new one. */
+const DEV_SECRET = randomUUID();
 export const PORTS = {
   amqp: 5672,
   mqtt: 1883,
@@ -73,7 +74,7 @@ export function environmentOf(i: number, options: DevOptions): Record<string, st
     WARREN_NODE_NAME: nodeName(i),
     WARREN_DATA_DIR: `${dir}/${nodeName(i)}`,
     WARREN_PEERS: peers.join(','),
-    // With a secret, a lone node would listen for a former cluster before it serves.
+    // A lone node needs no port for other nodes. With a secret, it would listen for a former cluster before it serves.
     WARREN_SECRET: nodes === 1 ? '' : DEV_SECRET,
     WARREN_AUTH_ANONYMOUS_USER: 'guest',
     // This leaves no time to wait for running jobs.

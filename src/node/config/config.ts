@@ -55,7 +55,7 @@ export interface Config extends ProtocolConfig {
   readonly volumeProblem?: ConfigurationProblem;
   /** All members of a new cluster, including this node. Empty for a single node. */
   readonly peers: readonly Peer[];
-  /** The secret that all nodes of a cluster share. It may be empty only on a single node. */
+  /** The secret that all nodes of a cluster share. A node without one is alone; see `hasSecret`. */
   readonly secret: string;
   /** A further secret that this node accepts while the secret changes. Empty for none. */
   readonly secondSecret: string;
@@ -181,7 +181,13 @@ export const OPTIONS: readonly Option[] = [
     /^[^~]/,
     'a directory without ~, which only shells replace',
   ),
-  { ...secret('secret', 'secret shared by all nodes of the cluster'), isCompared: true },
+  {
+    ...secret(
+      'secret',
+      'secret of at least 16 characters that all nodes and standbys share; without it, listen.clusterPort stays closed',
+    ),
+    isCompared: true,
+  },
   { ...secret('secondSecret', 'further secret that this node accepts while you change the secret'), isCompared: true },
   text(
     'listen.host',
@@ -461,7 +467,10 @@ function build(
 }
 
 /** The minimum length of a secret that cannot be guessed. */
-export const SECRET_LENGTH_MIN = 16;
+const SECRET_LENGTH_MIN = 16;
+
+/** A shorter secret counts as none: it admits no node and no login, and no key is derived from it. */
+export const hasSecret = ({ secret }: Pick<Config, 'secret'>): boolean => secret.length >= SECRET_LENGTH_MIN;
 
 /** Checks relations between options. An error text says what to do. */
 function checkRelations(config: Config): ConfigResult {
@@ -473,8 +482,11 @@ function checkRelations(config: Config): ConfigResult {
       'a node that joins their cluster needs "listen.clusterAddress" instead';
     return failed(error);
   }
-  if (config.peers.length > 1 && config.secret.length < SECRET_LENGTH_MIN) {
-    return failed('"secret" must have at least 16 characters when there are peers; all nodes share it');
+  if (!hasSecret(config) && (config.standby || names.some(name => name !== config.nodeName))) {
+    return failed('"secret" must have at least 16 characters when there are peers; all nodes and standbys share it');
+  }
+  if (!hasSecret(config) && config.secondSecret !== '') {
+    return failed('"secondSecret" needs a "secret" of at least 16 characters');
   }
   if (config.secondSecret !== '' && config.secondSecret.length < SECRET_LENGTH_MIN) {
     return failed('"secondSecret" must have at least 16 characters');

@@ -30,7 +30,7 @@ import { streamServer } from '../../protocols/stream/stream-server.ts';
 import { WebSocketServer } from '../../protocols/websocket/websocket-server.ts';
 import { addressList } from '../config/address-list.ts';
 import { type ClientPorts, type ListenerName, type PortName, portOption, socketsOf } from '../config/client-ports.ts';
-import { type Config, SECRET_LENGTH_MIN } from '../config/config.ts';
+import { type Config, hasSecret } from '../config/config.ts';
 import type { ClientAuth } from '../config/tls-options.ts';
 import { usedSettings } from '../config/used-settings.ts';
 import { LargeGarbage } from '../health/large-garbage.ts';
@@ -462,7 +462,5 @@ function listedAs(name: Listener['name'], isTls: boolean): Pick<ListenerFacts, '
 }
 
 /** A single node may have no secret or a short one. Its key is then random, and users log in again after a restart. */
-const sessionKey = ({ secret }: Config): Uint8Array =>
-  secret.length < SECRET_LENGTH_MIN
-    ? randomBytes(32)
-    : createHmac('sha256', secret).update('sessions of the page').digest();
+const sessionKey = (config: Config): Uint8Array =>
+  hasSecret(config) ? createHmac('sha256', config.secret).update('sessions of the page').digest() : randomBytes(32);

@@ -60,7 +60,11 @@ export function readKeys(bytes: Buffer, id: string): readonly Entry[] {
 }
 
 function keyOfJwk(jwk: JsonWebKeyInput['key']): KeyObject | undefined {
-  if (jwk.kty === 'oct' && typeof jwk.k === 'string') return createSecretKey(jwk.k, 'base64url');
+  if (jwk.kty === 'oct' && typeof jwk.k === 'string') {
+    const key = createSecretKey(jwk.k, 'base64url');
+    // Everybody could sign with an empty key.
+    return key.symmetricKeySize === 0 ? undefined : key;
+  }
   return attempt(() => createPublicKey({ key: jwk, format: 'jwk' }));
 }
 

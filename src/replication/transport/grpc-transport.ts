@@ -1,5 +1,6 @@
 import { createServer, type Socket, type Server as SocketServer } from 'node:net';
 import { type ConnectionInjector, Server, ServerCredentials, type ServerDuplexStream, status } from '@grpc/grpc-js';
+import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { atEndOfTurn } from '../../lib/loop-turn.ts';
 import type { Random } from '../../lib/random.ts';
@@ -32,7 +33,7 @@ export interface GrpcTransportOptions {
   readonly listenHosts: readonly string[];
   /** 0 selects any free port. */
   readonly listenPort: number;
-  /** The shared secret of the cluster's nodes. Without it, every process that reaches the port is accepted. */
+  /** The shared secret of the cluster's nodes. It is never empty. */
   readonly secret: string;
   readonly secondSecret?: string;
   readonly bounds: LaneBounds;
@@ -74,6 +75,7 @@ export class GrpcTransport implements Transport {
   #isClosed = false;
 
   constructor(options: GrpcTransportOptions, dependencies: GrpcTransportDependencies) {
+    assert(options.secret !== '', 'an empty secret would admit every process');
     this.#options = options;
     this.#listener = dependencies.listener;
     this.#clock = dependencies.clock;

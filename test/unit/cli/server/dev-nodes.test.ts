@@ -30,7 +30,7 @@ it('takes AMQP 1.0 clients without a user name for guest', () => {
   expect(configOf(OPTIONS).anonymousUser).toBe('guest');
 });
 
-it('has the nodes connect to each other over loopback, because everybody can read their secret', () => {
+it('has the nodes connect to each other over loopback', () => {
   const { listen, peers } = configOf({ ...OPTIONS, host: '0.0.0.0' });
   expect(listen.clusterHost).toBe('127.0.0.1');
   expect(peers.map(({ address }) => address)).toEqual(['127.0.0.1:25672', '127.0.0.1:25673', '127.0.0.1:25674']);

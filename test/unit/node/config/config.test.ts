@@ -21,6 +21,20 @@ it('keeps guest to the machine itself, or whomever the configuration names', () 
   expect(loopbackUsers({ loopbackUsers: 7 })).toMatch(/loopbackUsers.*list of names/);
 });
 
+it.each([
+  ['one other node', { peers: 'other=a:1', listen: { clusterAddress: 'b:1' } }],
+  ['two nodes', { peers: 'warren-0=a:1,other=b:1' }],
+  ['a standby', { standby: true }],
+  ['a second secret', { secondSecret: 'sixteen characters' }],
+])('needs a secret of 16 characters for %s', (_, given) => {
+  for (const secret of ['', 'x'.repeat(15)])
+    expect(parseConfig({ ...given, secret }, {})).toEqual({
+      ok: false,
+      error: expect.stringMatching(/"secret".* 16 /),
+    });
+  expect(parseConfig({ ...given, secret: 'x'.repeat(16) }, {}).ok).toBe(true);
+});
+
 it('listens for AMQP at the addresses given for it', () => {
   const amqpHosts = (environment: Record<string, string>) => {
     const parsed = parseConfig({}, environment);

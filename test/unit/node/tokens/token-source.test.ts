@@ -227,6 +227,8 @@ describe('keys in files', () => {
   it('must be there, and be keys', async () => {
     await expect(open({ signingKeys: { a: '/nowhere.pem' } })).rejects.toThrow(/"oauth2" cannot be used: ENOENT/);
     await expect(open({ signingKeys: { a: file('x', 'x') } })).rejects.toThrow(/x holds no public key/);
+    const empty = file('empty.json', JSON.stringify({ kty: 'oct', k: '' }));
+    await expect(open({ algorithms: ['HS256'], signingKeys: { a: empty } })).rejects.toThrow(/holds no public key/);
   });
 });
 
