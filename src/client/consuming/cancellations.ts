@@ -14,7 +14,6 @@ export interface BrokerAccess {
 
 /** Notices that messages of one stream are cancelled. That needs a queue with `track`; other queues refuse the watch. */
 export class Cancellations {
-  /** Empty with nodes before 0.8.0. */
   consumerName = '';
   readonly #broker: BrokerAccess;
   readonly #queue: string;

@@ -36,7 +36,7 @@ export class Hold {
   readonly number: number;
   /** 0 for a delivery without a lease. */
   readonly receipt: number;
-  /** How often the message has returned to its queue without a failure. It is 0 with nodes before 1.1.0. */
+  /** How often the message has returned to its queue without a failure. */
   readonly requeues: number;
   /** The start of the acknowledgement timeout. */
   sinceMs: number;

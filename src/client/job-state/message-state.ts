@@ -115,14 +115,14 @@ export async function* watchMessage(
 ): AsyncGenerator<MessageState, void, undefined> {
   const unread: MessageState[] = [];
   let last: string | undefined;
-  let wake = (): void => {};
+  let news = Promise.withResolvers<void>();
   const changed = (answered: JobState): void => {
     // Each repetition of the question begins with the present state.
     const state = { ...stateIn(answered), trackedSince: undefined };
     const text = JSON.stringify(state);
     if (text !== last && unread.push(state) > UNREAD_MAX) unread.shift();
     last = text;
-    wake();
+    news.resolve();
   };
   const ending = new AbortController();
   const abort = (): void => ending.abort();
@@ -130,7 +130,7 @@ export async function* watchMessage(
   let isOver = false;
   const over = (): void => {
     isOver = true;
-    wake();
+    news.resolve();
   };
   const asked = questions.ask({ action: JobAction.WATCH, queue, id, signal: ending.signal, changed }).then(changed);
   asked.then(over, over);
@@ -138,10 +138,10 @@ export async function* watchMessage(
     while (!signal?.aborted) {
       if (unread.length > 0) yield unread.shift()!;
       else if (isOver) return await asked;
-      else
-        await new Promise<void>(resolve => {
-          wake = resolve;
-        });
+      else {
+        news = Promise.withResolvers();
+        await news.promise;
+      }
     }
   } finally {
     signal?.removeEventListener('abort', abort);
@@ -159,38 +159,24 @@ export async function messageResult(
   const answer = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
   const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
   if (state === 'done' && result === undefined && tellsOfDroppedResult(reason)) {
-    // Released programs await this call only for the end of the job.
     link.notices.error(
       new WarrenError('WARNING', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`),
     );
     return undefined;
   }
-  if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) {
-    const warn = (text: string): void =>
-      link.notices.error(
-        new WarrenError('WARNING', `the result of message '${printable(id)}' of queue '${queue}' ${text}`),
-      );
-    return result && parsed(result, warn);
-  }
+  if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsed(result);
   const cause = state === 'done' ? 'its result is no longer known' : reason;
   const why = cause === undefined ? '' : `: ${cause}`;
   throw new WarrenError('NO_RESULT', `message '${id}' of queue '${queue}' is ${state}${why}`);
 }
 
 /** JSON is parsed, and text is returned as it is. Bytes are copied, because the response has the results of other jobs, too. */
-function parsed({ body, contentType }: JobResult, warn: (text: string) => void): unknown {
+function parsed({ body, contentType }: JobResult): unknown {
   const bytes = Buffer.from(body);
-  const unparsed = isUtf8(bytes) ? bytes.toString() : bytes;
-  if (contentType.replace(/;.*/s, '').trim().toLowerCase() !== JSON_TYPE) return unparsed;
-  try {
-    if (typeof unparsed === 'string') return JSON.parse(unparsed);
-  } catch (error) {
-    // Invalid JSON throws only if the content type is exactly `application/json`. For variants, such as with a charset, release 1.0.0
-    // returned the text, and applications rely on that.
-    if (contentType === JSON_TYPE) throw error;
-  }
-  warn('has the content type of JSON, but is not JSON, so it is returned unparsed');
-  return unparsed;
+  const isJson = contentType.replace(/;.*/s, '').trim().toLowerCase() === JSON_TYPE;
+  if (isUtf8(bytes)) return isJson ? JSON.parse(bytes.toString()) : bytes.toString();
+  if (isJson) throw new SyntaxError('the result has the content type of JSON, but is not UTF-8');
+  return bytes;
 }
 
 /** Each answer counts the matches among the next thousands of messages. */

@@ -35,13 +35,11 @@ export class CheckedPublishes {
 
   publish({ check, signal, group, send }: CheckedPublish): Promise<void> {
     return new Promise((resolve, reject) => {
-      let abort = (): void => {};
-      const verdict = new Promise((pass, fail) => {
-        abort = () => {
-          for (const end of [fail, reject]) end(notSent());
-        };
-        check.then(pass, fail);
-      });
+      const { promise: verdict, resolve: pass, reject: fail } = Promise.withResolvers();
+      const abort = (): void => {
+        for (const end of [fail, reject]) end(notSent());
+      };
+      check.then(pass, fail);
       if (signal?.aborted) abort();
       signal?.addEventListener('abort', abort);
       const turn = Promise.allSettled([verdict, this.#last, this.#lastOfGroup.get(group)])

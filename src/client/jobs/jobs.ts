@@ -99,10 +99,7 @@ const SCHEDULE: Checks<Record<keyof ScheduleOptions, string>> = {
 export class JobHandle<Result = unknown> {
   /** The job's id: the id or key that the publisher has chosen, or a random UUID. */
   readonly id: string;
-  /**
-   * True if `publish` has dropped the job as a duplicate; the handle then refers to the earlier job with the same id. It is always false
-   * with nodes before 0.8.0.
-   */
+  /** True if `publish` has dropped the job as a duplicate; the handle then refers to the earlier job with the same id. */
   readonly isDuplicate: boolean;
   readonly #queue: Queue;
 

@@ -24,7 +24,7 @@ import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { errorInfoOf, isPassing, toWarrenError, WarrenError } from '../values/errors.ts';
 import { type DialOptions, dial, dialFailure } from './dial.ts';
 import { afterRunning, Blocks, detached, setImmediate } from './event-loop.ts';
-import { exchangeHeartbeats, knowsHeartbeats } from './heartbeats.ts';
+import { exchangeHeartbeats } from './heartbeats.ts';
 import type { Route } from './routes.ts';
 
 export type Input<Method extends DescMethod> = MessageInitShape<Method['input']>;
@@ -89,8 +89,6 @@ export class Connection {
   #silentMs = 0;
   /** More than the bytes that were read for whole responses. */
   #wholeBytes = 0;
-  /** Whether a node has answered that it knows heartbeats. */
-  #hasHeartbeats = false;
   #isRetired = false;
 
   constructor(route: Route, options: DialOptions, metadata: Metadata) {
@@ -201,7 +199,6 @@ export class Connection {
     );
     exchangeHeartbeats(stream, {
       empty: create<Method['input']>(method.input),
-      isAnswerDue: this.#hasHeartbeats,
       partialBytes: () => this.#bytesRead - this.#wholeBytes,
       hasJobs,
     });
@@ -253,9 +250,6 @@ export class Connection {
     return new Promise(resolve => {
       call
         .on('status', afterRunning(BACKGROUND, CALL_TIMEOUT_MS, late))
-        .on('metadata', metadata => {
-          this.#hasHeartbeats ||= knowsHeartbeats(metadata);
-        })
         .on('data', response => responses.push(response))
         .on('error', error => resolve(failed(error as ServiceError)))
         .on('end', () => resolve(succeeded(responses)));

@@ -69,7 +69,7 @@ function showingSockets(secured: ChannelCredentials, watcher: SocketWatcher): Ch
     const { connect, connectionOptions: tls } = connector as typeof connector & {
       connectionOptions?: ConnectionOptions;
     };
-    // RFC 6066, 3 forbids an IP address as the server name, and Node.js 25 refuses it. The certificate must still have the address.
+    // RFC 6066, 3 forbids an IP address as the server name, and Node.js refuses it. The certificate must still have the address.
     if (tls?.servername !== undefined && isIP(tls.servername) !== 0) delete tls.servername;
     // A closed channel still repeats a failed attempt, and `net.connect` leaks its socket if the signal is aborted already.
     connector.waitForReady = async () => watcher.signal.throwIfAborted();
@@ -86,7 +86,7 @@ function showingSockets(secured: ChannelCredentials, watcher: SocketWatcher): Ch
 
 /**
  * The scheme of targets whose endpoint is known, and the channel option with that endpoint and the watcher. Clients of several releases in
- * one process share the resolvers of grpc-js, so another form of the option needs another name; 0.8.0 has `warren-endpoint`.
+ * one process share the resolvers of grpc-js, so another form of the option needs another name.
  */
 const ENDPOINT = 'warren-watched-endpoint';
 

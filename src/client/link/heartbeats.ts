@@ -1,5 +1,5 @@
 import { type ClientDuplexStream, Metadata, status } from '@grpc/grpc-js';
-import { HEARTBEAT_MS, HEARTBEATS } from '../../grpc-wire/heartbeats.ts';
+import { HEARTBEAT_MS } from '../../grpc-wire/heartbeats.ts';
 import { BACKGROUND } from '../../lib/clock.ts';
 
 const SILENCE_MAX_MS = 4 * HEARTBEAT_MS;
@@ -10,11 +10,9 @@ const ARRIVING_BYTES = 4_096;
 
 export interface HeartbeatOptions<Request> {
   readonly empty: Request;
-  /** Whether the node must answer the start of the stream. Nodes before 1.0.0 may send nothing. */
-  readonly isAnswerDue: boolean;
   /** A number that grows with the bytes of responses that have not arrived whole. */
   readonly partialBytes: () => number;
-  /** Whether the stream has running jobs with a lease. Nodes of 0.8.0 send heartbeats only then. */
+  /** Whether the stream has running jobs with a lease. */
   readonly hasJobs: (() => boolean) | undefined;
 }
 
@@ -25,23 +23,21 @@ export interface HeartbeatOptions<Request> {
  */
 export function exchangeHeartbeats<Request, Response>(
   stream: ClientDuplexStream<Request, Response>,
-  { empty, isAnswerDue, partialBytes, hasJobs }: HeartbeatOptions<Request>,
+  { empty, partialBytes, hasJobs }: HeartbeatOptions<Request>,
 ): void {
-  let node: 'unknown' | 'with heartbeats' | 'without' = 'unknown';
   let [sentMs, silentMs, bytes] = [performance.now(), 0, partialBytes()];
   const step = (): void => {
     const earlierBytes = bytes;
     const isAtStake = hasJobs?.() === true;
     bytes = partialBytes();
-    if (!isAtStake && (node === 'unknown' ? !isAnswerDue : node === 'without')) silentMs = 0;
-    else if (isAtStake || bytes - earlierBytes < ARRIVING_BYTES) silentMs += STEP_MS;
+    if (isAtStake || bytes - earlierBytes < ARRIVING_BYTES) silentMs += STEP_MS;
     if (silentMs >= SILENCE_MAX_MS) {
       stream.emit('error', silence());
       if (!isAtStake) stream.cancel();
       return;
     }
     // The node counts real time, so a heartbeat is due after each long block of the event loop.
-    if (node === 'with heartbeats' && performance.now() - sentMs > HEARTBEAT_MS - STEP_MS / 2) {
+    if (performance.now() - sentMs > HEARTBEAT_MS - STEP_MS / 2) {
       sentMs = performance.now();
       if (stream.writable && stream.writableLength === 0) stream.write(empty);
     }
@@ -49,15 +45,10 @@ export function exchangeHeartbeats<Request, Response>(
   };
   let cancel = BACKGROUND.after(STEP_MS, step);
   stream.once('status', () => cancel());
-  stream.once('metadata', metadata => {
-    node = knowsHeartbeats(metadata) ? 'with heartbeats' : 'without';
-  });
   stream.on('data', () => {
     silentMs = 0;
   });
 }
-
-export const knowsHeartbeats = (metadata: Metadata): boolean => metadata.get(HEARTBEATS).length > 0;
 
 function silence(): Error {
   const details = `no heartbeat for ${SILENCE_MAX_MS} ms`;

@@ -60,9 +60,7 @@ export class NodeSearch {
   constructor(options: SearchOptions, searcher: Searcher) {
     this.#options = options;
     this.#searcher = searcher;
-    this.outcome = new Promise(resolve => {
-      this.#resolve = resolve;
-    });
+    ({ promise: this.outcome, resolve: this.#resolve } = Promise.withResolvers<Result<Connection, Refusal>>());
     this.#run().catch(error => this.#end(failed({ error })));
   }
 

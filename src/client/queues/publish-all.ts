@@ -14,20 +14,20 @@ export async function publishAll(
   let count = 0;
   let ahead = 0;
   let error: unknown;
-  let wake: (() => void) | undefined;
+  let end: PromiseWithResolvers<void> | undefined;
   const ended = (): void => {
     ahead--;
-    wake?.();
-    wake = undefined;
+    end?.resolve();
+    end = undefined;
   };
   const failed = (reason: unknown): void => {
     error ??= reason;
     ended();
   };
-  const nextEnd = (): Promise<void> =>
-    new Promise(resolve => {
-      wake = resolve;
-    });
+  const nextEnd = (): Promise<void> => {
+    end = Promise.withResolvers();
+    return end.promise;
+  };
   for await (const body of bodies) {
     count++;
     ahead++;
