@@ -58,6 +58,7 @@ const auditedGateway = (gateway: Gateway, by: Actor): Gateway => ({
   settings: gateway.settings,
   defaultQueueType: gateway.defaultQueueType,
   router: gateway.router,
+  unpermittedPublishers: gateway.unpermittedPublishers,
   home: home => gateway.home(home),
   changed: () => gateway.changed(),
   nextConsumerId: () => gateway.nextConsumerId(),

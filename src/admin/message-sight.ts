@@ -1,7 +1,7 @@
+import type { JobAccessGateway } from '../broker/access/job-queue-access.ts';
 import { SessionAccess } from '../broker/access/session-access.ts';
 import type { Problem } from '../broker/operators/problem.ts';
 import { hasTag, type Identity, VIEWER } from '../broker/port/identity.ts';
-import type { TopologyView } from '../broker/topology/topology-view.ts';
 import type { ShovelStatus } from './parameters/shovel-administration.ts';
 
 const HIDDEN = 'its answer is shown only to users who may read the queue';
@@ -9,21 +9,21 @@ const HIDDEN = 'its answer is shown only to users who may read the queue';
 /** Decides whether a user gets texts that can quote messages: the reasons of failures, and the conditions of tasks. */
 export class MessageSight {
   readonly #identity: Identity;
-  readonly #topology: TopologyView;
+  readonly #gateway: JobAccessGateway;
 
-  constructor(identity: Identity, topology: TopologyView) {
+  constructor(identity: Identity, gateway: JobAccessGateway) {
     this.#identity = identity;
-    this.#topology = topology;
+    this.#gateway = gateway;
   }
 
   /** Whether the user may see the messages of this queue. */
   includes(vhost: string, queue: string): boolean {
     const identity = this.#identity;
     if (hasTag(identity)) return true;
-    const isExclusive = this.#topology.queue(vhost, queue)?.exclusiveOwner !== undefined;
+    const isExclusive = this.#gateway.topology.queue(vhost, queue)?.exclusiveOwner !== undefined;
     if (isExclusive || identity.permission(vhost) === undefined) return false;
     if (identity.tags.includes(VIEWER)) return true;
-    return new SessionAccess({ identity, vhost }, this.#topology).queue('read', queue) === undefined;
+    return new SessionAccess({ identity, vhost }, this.#gateway).queue('read', queue) === undefined;
   }
 
   /** Returns the problem with the reason of its failures in its text, if the user may see their messages. */

@@ -40,7 +40,7 @@ export interface DryRunPage {
 }
 
 export interface DryRunDependencies extends AskingDependencies {
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'settings'>;
   readonly clock: Pick<Clock, 'wallMs' | 'after'>;
 }
 
@@ -79,7 +79,7 @@ export async function dryRunPage(
     if (kind === 'retry')
       return { state, stays: hasOwnTime(row, known, timeHeader, nowMs) ? STAYS.ownTime : undefined };
     const origin = { exchange: utf8Decode(exchange), routingKey: utf8Decode(routingKey) };
-    const way = redriveTarget(deps.gateway, { vhost: source.vhost, from: source.id, to: request.to }, known, origin);
+    const way = redriveTarget(deps.gateway, { ...request, vhost: source.vhost }, known, origin);
     return { state, stays: typeof way === 'string' ? way : undefined };
   };
   // Filter by position here, too, because a leader of release 1.0.0 ignores `places`.

@@ -7,7 +7,6 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
-import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
@@ -48,7 +47,7 @@ export class JobRetries {
   ): Promise<Result<number | undefined>> {
     const { gateway, tasks, redrives } = this.#deps;
     const queue = state === 'failed' ? failedQueueOf(name) : name;
-    const refused = access.queue('read', queue) ?? access.publish(DEFAULT_EXCHANGE, name);
+    const refused = access.queue('read', queue) ?? access.store(name);
     if (refused !== undefined) return failed(refused);
     if (gateway.topology.queue(vhost, queue) === undefined) return succeeded(0);
     const order = { vhost, queue, user, requestId, search: { where: id === undefined ? {} : { [JOB_ID]: id } } };

@@ -1,10 +1,12 @@
 import { textOf } from '../../message/field-table.ts';
+import { replyToOf } from '../../message/properties.ts';
 import { exchangeType } from '../exchange-types/exchange-type.ts';
 import { isClaimName } from '../internal/claim-names.ts';
 import type {
   BindingRequest,
   ExchangeBindingRequest,
   ExchangeDeclareRequest,
+  Publish,
   QueueDeclareRequest,
 } from '../port/broker.ts';
 import type { BrokerError } from '../port/broker-error.ts';
@@ -18,11 +20,13 @@ import {
 } from '../port/names.ts';
 import { queueNameOfHistory } from '../topology/history-queues.ts';
 import type { TopologyView } from '../topology/topology.ts';
+import { type JobAccessGateway, JobQueueAccess } from './job-queue-access.ts';
 
 /** Represents all names that the broker will generate. */
 const GENERATED_SAMPLE = 'amq.gen-AAAAAAAAAAAAAAAAAAAAAA';
 const ALTERNATE_EXCHANGE = 'alternate-exchange';
 const DEAD_LETTER_EXCHANGE = 'x-dead-letter-exchange';
+const DEAD_LETTER_KEY = 'x-dead-letter-routing-key';
 /** The maximum number of cached answers for each permission of a connection. Beyond it, the cache is emptied. */
 const REMEMBERED_MAX = 1_000;
 
@@ -63,9 +67,11 @@ class RememberedAnswers {
  * that RabbitMQ refuses before it checks permissions pass here, and the topology refuses them.
  */
 export class SessionAccess {
+  readonly jobQueues: JobQueueAccess;
   readonly #scope: SessionScope;
   readonly #identity: Identity;
   readonly #topology: TopologyView;
+  readonly #settings: JobAccessGateway['settings'];
   readonly #refused: (reason: string) => void;
   #version = -1;
   #permission: Permission | undefined;
@@ -78,15 +84,44 @@ export class SessionAccess {
   #declared = 0;
 
   /** `refused` is called with the reason of each refusal. */
-  constructor(scope: SessionScope, topology: TopologyView, refused: (reason: string) => void = () => {}) {
+  constructor(scope: SessionScope, gateway: JobAccessGateway, refused: (reason: string) => void = () => {}) {
     this.#refused = refused;
     this.#scope = scope;
     this.#identity = scope.identity;
-    this.#topology = topology;
+    this.#topology = gateway.topology;
+    this.#settings = gateway.settings;
+    const { identity, vhost } = scope;
+    const allows = (operation: Operation, name: string): boolean => this.#allows(operation, name);
+    const refusal = (name: string): BrokerError =>
+      this.#refusal(described('queue', vhost, name), ': a job queue needs the write permission for its name');
+    this.jobQueues = new JobQueueAccess({ identity, vhost, allows, refusal }, gateway);
   }
 
-  /** Called for each message. It only makes three comparisons while a session publishes to one exchange. */
+  /** Checks all that a message names: its exchange, its keys and its reply address. Called for each message. */
+  message(
+    message: Pick<Publish, 'exchange' | 'routingKey' | 'moreRoutingKeys' | 'isToStream' | 'properties'>,
+  ): BrokerError | undefined {
+    const { exchange, routingKey, moreRoutingKeys, isToStream, properties } = message;
+    const refused = isToStream ? this.queue('write', routingKey) : this.publish(exchange, routingKey, moreRoutingKeys);
+    const replyTo = replyToOf(properties);
+    return refused ?? (replyTo === undefined ? undefined : this.jobQueues.replyAddress(replyTo));
+  }
+
   publish(exchange: string, routingKey: string, moreRoutingKeys?: readonly string[]): BrokerError | undefined {
+    let refused = this.#publishTo(exchange, routingKey, moreRoutingKeys);
+    if (exchange !== DEFAULT_EXCHANGE) return refused;
+    refused ??= this.jobQueues.key(routingKey);
+    if (moreRoutingKeys !== undefined) for (const key of moreRoutingKeys) refused ??= this.jobQueues.key(key);
+    return refused;
+  }
+
+  /** Checks the target of a move, a redrive or a replay. */
+  store(queue: string): BrokerError | undefined {
+    return this.exchange('write', DEFAULT_EXCHANGE) ?? this.jobQueues.target(queue);
+  }
+
+  /** It only makes three comparisons while a session publishes to one exchange. */
+  #publishTo(exchange: string, routingKey: string, moreRoutingKeys?: readonly string[]): BrokerError | undefined {
     const { nextExchange } = this.#topology.counters;
     const isSame = exchange === this.#lastExchange && nextExchange === this.#declared;
     if (isSame && this.#version === this.#identity.version) return undefined;
@@ -129,7 +164,11 @@ export class SessionAccess {
     if (refused !== undefined || this.#topology.queue(this.#scope.vhost, name) !== undefined) return refused;
     const deadLetter = textOf(request.arguments.get(DEAD_LETTER_EXCHANGE));
     if (deadLetter === undefined) return undefined;
-    return this.queue('read', name) ?? this.exchange('write', deadLetter);
+    const forbidden = this.queue('read', name) ?? this.exchange('write', deadLetter);
+    if (forbidden !== undefined || deadLetter !== DEFAULT_EXCHANGE) return forbidden;
+    // A policy may add the routing key.
+    const effective = this.#settings.policies.argumentsOf({ ...request, vhost: this.#scope.vhost, name });
+    return this.jobQueues.deadLetterWay({ exchange: deadLetter, routingKey: textOf(effective.get(DEAD_LETTER_KEY)) });
   }
 
   /** Deleting needs configure; consuming, getting and purging need read. The history of a queue has the permissions of the queue. */
@@ -168,9 +207,12 @@ export class SessionAccess {
   }
 
   #check(operation: Operation, kind: 'exchange' | 'queue', name: string): BrokerError | undefined {
+    return this.#allows(operation, name) ? undefined : this.#refusal(described(kind, this.#scope.vhost, name));
+  }
+
+  #allows(operation: Operation, name: string): boolean {
     this.#refresh();
-    if (this.#answers?.allows(operation, name)) return undefined;
-    return this.#refusal(described(kind, this.#scope.vhost, name));
+    return this.#answers?.allows(operation, name) === true;
   }
 
   #checkTopic(
@@ -183,8 +225,8 @@ export class SessionAccess {
     return this.#refusal(`topic '${routingKey}' in ${described('exchange', this.#scope.vhost, exchange)}`);
   }
 
-  #refusal(what: string): BrokerError {
-    const text = `access to ${what} refused for user '${this.#identity.name}'`;
+  #refusal(what: string, advice = ''): BrokerError {
+    const text = `access to ${what} refused for user '${this.#identity.name}'${advice}`;
     this.#refused(text);
     return { code: 'access-refused', text };
   }

@@ -1,6 +1,7 @@
+import { textsOf } from '../../message/field-table.ts';
 import { type FirstLife, firstLifeOf } from '../../message/first-life.ts';
 import type { BasicProperties } from '../../message/properties.ts';
-import type { ClusterGateway } from '../gateway/gateway.ts';
+import { isWritable, jobQueuesAt, type WaysGateway, type WritableJobQueues } from '../access/job-queue-ways.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { isPermanent } from './permanent-queues.ts';
 
@@ -10,6 +11,8 @@ interface Move {
   readonly from: number;
   /** The name of the target queue. If undefined, the target is the queue from which the message was first dead-lettered. */
   readonly to?: string | undefined;
+  /** Limits the targets that messages name, because a publisher can write any queue into `x-death`. Undefined: no limit. */
+  readonly writable?: WritableJobQueues | undefined;
 }
 
 /**
@@ -17,8 +20,8 @@ interface Move {
  * returns the reason as a string.
  */
 export function redriveTarget(
-  gateway: Pick<ClusterGateway, 'topology' | 'settings'>,
-  { vhost, from, to }: Move,
+  gateway: WaysGateway,
+  { vhost, from, to, writable }: Move,
   properties: BasicProperties,
   { exchange, routingKey }: { readonly exchange: string; readonly routingKey: string },
 ): { readonly target: QueueRecord; readonly life: FirstLife | undefined } | string {
@@ -27,5 +30,10 @@ export function redriveTarget(
   if (name === undefined) return 'their earlier queue is unknown; name a target queue';
   const target = gateway.topology.queue(vhost, name);
   if (target === undefined) return `queue '${name}' does not exist any more; name another queue`;
+  if (writable !== undefined && life !== undefined) {
+    const keys = [life.routingKey, ...textsOf(life.properties.headers?.get('CC'))];
+    const forbidden = jobQueuesAt(gateway, vhost, name, keys).find(jobQueue => !isWritable(writable, jobQueue));
+    if (forbidden !== undefined) return `job queue '${forbidden}' needs the write permission for its name`;
+  }
   return target.id === from ? 'first died in this queue; name another queue' : { target, life };
 }

@@ -64,6 +64,19 @@ export class Router {
     return this.#routeFrom(exchange, message);
   }
 
+  /** The queues that a message would reach without its delay; none if it is refused. `delayMs` keeps its value. */
+  routeAtOnce(vhost: string, exchangeName: string, message: Routable): Route {
+    const delayMs = this.#delayMs;
+    const route = this.route(vhost, exchangeName, {
+      routingKey: message.routingKey,
+      moreRoutingKeys: message.moreRoutingKeys,
+      headers: () => withoutDelay(message.headers()),
+      property: name => message.property(name),
+    });
+    this.#delayMs = delayMs;
+    return 'code' in route ? NO_ROUTE : route;
+  }
+
   /** The route of a dead letter. The broker sends it, so the exchange may be internal. */
   routeDeadLetter(vhost: string, exchangeName: string, message: Routable): Route | BrokerError {
     const exchange = this.#topology.exchange(vhost, exchangeName);

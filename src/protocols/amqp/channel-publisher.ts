@@ -1,4 +1,5 @@
 import type { PublishEnd, PublishResult } from '../../broker/port/broker.ts';
+import { NO_PROPERTIES } from '../../broker/port/reused-publish.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { numberIn } from '../../message/delay-header.ts';
 import { oversizedResult } from '../../message/dropped-result.ts';
@@ -268,6 +269,8 @@ export class ChannelPublisher {
 
   /** A missing exchange, or one that the client may not publish to, is reported before errors in the properties. */
   #refusal(wrong: AmqpError): AmqpError {
+    // The check reads the properties, so it must not get malformed ones.
+    if (decodeProperties(this.#publish.properties) === undefined) this.#publish.properties = NO_PROPERTIES;
     const earlier = this.#context.session.checkPublish(this.#publish);
     return earlier ? toAmqpError(earlier) : wrong;
   }

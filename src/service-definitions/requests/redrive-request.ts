@@ -1,3 +1,4 @@
+import type { WritableJobQueues } from '../../broker/access/job-queue-ways.ts';
 import type { MessageSearch } from '../../broker/operators/message-search.ts';
 import type { MessagePosition } from '../../broker/operators/partition-positions.ts';
 
@@ -15,6 +16,8 @@ export interface RedriveRequest extends MessageSearch {
   readonly from: number;
   /** Undefined if each message returns to the queue where it was first dead-lettered. */
   readonly to?: string | undefined;
+  /** The job queues to which messages may return. Undefined: all. */
+  readonly writable?: WritableJobQueues | undefined;
   /** Whether messages stay unchanged. Otherwise they are restored as published. */
   readonly asTheyAre: boolean;
   /** Whether expired messages return without their `expiration`, because they would soon expire again in a queue without consumers. */

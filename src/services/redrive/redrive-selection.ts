@@ -1,4 +1,4 @@
-import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import type { WaysGateway } from '../../broker/access/job-queue-ways.ts';
 import { redriveTarget } from '../../broker/operators/redrive-target.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { NO_DOUBTS } from '../../http-api/doubts.ts';
@@ -37,7 +37,7 @@ const REASONS_MAX = 20;
 export class RedriveSelection {
   readonly #request: RedriveRequest;
   readonly #task: Pick<Task, 'vhost' | 'order'>;
-  readonly #gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
+  readonly #gateway: WaysGateway;
   readonly #staying = new Map<string, number>();
   #missed = 0;
   /** The number of messages that were deleted, because their jobs are cancelled. */
@@ -45,7 +45,7 @@ export class RedriveSelection {
   /** The numbers of moved messages that the filter names only perhaps. */
   readonly doubts = { ...NO_DOUBTS };
 
-  constructor(task: Pick<Task, 'vhost' | 'order'>, gateway: Pick<ClusterGateway, 'topology' | 'settings'>) {
+  constructor(task: Pick<Task, 'vhost' | 'order'>, gateway: WaysGateway) {
     this.#request = task.order.request as unknown as RedriveRequest;
     this.#task = task;
     this.#gateway = gateway;
@@ -64,9 +64,9 @@ export class RedriveSelection {
 
   /** Undefined: the message stays. Restored messages have no failed attempts. */
   wayOf(message: PumpedMessage, past: MessagePast): RedriveTarget | undefined {
-    const { from, to, asTheyAre, withoutExpiration } = this.#request;
+    const { from, to, writable, asTheyAre, withoutExpiration } = this.#request;
     const known = decodeProperties(message.properties)!;
-    const way = redriveTarget(this.#gateway, { vhost: this.#task.vhost, from, to }, known, message);
+    const way = redriveTarget(this.#gateway, { vhost: this.#task.vhost, from, to, writable }, known, message);
     if (typeof way === 'string') return this.stays(way);
     const { target, life } = way;
     const hasExpired = lastDeathReason(known.headers) === 'expired' || failureReasonIn(known.headers) === TASK_EXPIRED;
@@ -86,7 +86,9 @@ export class RedriveSelection {
   /** Called when a message stays in its queue. */
   stays(why: string): undefined {
     const told =
-      this.#staying.has(why) || this.#staying.size < REASONS_MAX ? why : 'further queues do not exist any more';
+      this.#staying.has(why) || this.#staying.size < REASONS_MAX
+        ? why
+        : 'further queues do not exist any more, or may not be written';
     this.#staying.set(told, (this.#staying.get(told) ?? 0) + 1);
   }
 }

@@ -2,6 +2,7 @@ import type { AccessCommand } from '../../../src/broker/access/access-commands.t
 import { AccessControl } from '../../../src/broker/access/access-control.ts';
 import { INITIAL_ACCESS } from '../../../src/broker/access/initial-access.ts';
 import { NodeLoad } from '../../../src/broker/access/load.ts';
+import { UnpermittedPublishers } from '../../../src/broker/access/unpermitted-publishers.ts';
 import type { ClusterGateway, Home } from '../../../src/broker/gateway/gateway.ts';
 import { QueueSettings } from '../../../src/broker/gateway/queue-settings.ts';
 import type { ParameterCommand } from '../../../src/broker/policies/parameter-commands.ts';
@@ -67,6 +68,7 @@ export class LocalGateway implements ClusterGateway {
   readonly router = new Router(this.topology, new SeededRandom(1));
   readonly access = new AccessControl({ beforeAccessChange: () => {} });
   readonly load = new NodeLoad(() => 0);
+  readonly unpermittedPublishers = new UnpermittedPublishers();
   readonly clock = new ManualClock();
   readonly #homes = new Map<QueueHome['kind'], LocalHome>();
   /** These kinds of home have no leader for now, so their queues get no answers. */

@@ -92,7 +92,7 @@ const replay = action(
       });
     }
     const access = management.accessOf(caller.identity, vhost);
-    const refused: BrokerError | undefined = access.publish('', to ?? queue);
+    const refused: BrokerError | undefined = access.store(to ?? queue);
     if (refused !== undefined) throw refusalOf(refused);
     const order = { vhost, queue, to, user: caller.user, messages, rate, repeatsSteps: body.repeat_steps };
     return begun(call, orRefuse(await management.replays.start(order)));

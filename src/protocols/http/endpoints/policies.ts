@@ -8,7 +8,7 @@ import {
   type PolicyComponent,
 } from '../../../broker/policies/parameter-records.ts';
 import { policyValue } from '../../../broker/policies/policy.ts';
-import { orRefuse } from '../requests/broker-session.ts';
+import { orRefuse, setterOf } from '../requests/broker-session.ts';
 import type { Tag } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok, stored, withWarnings } from '../requests/endpoint.ts';
@@ -105,7 +105,8 @@ function policyEndpoints(component: PolicyComponent, writer: Tag) {
           const given = givenIn(call.body);
           const { warnings } = await policyPreviews.warningsOf([{ ...key, component, value: policyValue(given) }]);
           const isThere = parameters.get({ ...key, component }) !== undefined;
-          return stored(isThere, [...warnings, ...orRefuse(await parameters.setPolicy(component, key, given))]);
+          const own = orRefuse(await parameters.setPolicy(component, key, given, setterOf(call)));
+          return stored(isThere, [...warnings, ...own]);
         },
         policyBody,
       ),

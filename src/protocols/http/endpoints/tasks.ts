@@ -73,10 +73,12 @@ function orderOf<To extends string | undefined>(
   const { management, caller, body } = call;
   const { vhost, name: queue } = findQueue(call);
   const access = management.accessOf(caller.identity, vhost);
-  const refused: BrokerError | undefined = access.queue('read', queue) ?? access.publish('', body.to ?? '');
-  if (refused !== undefined) throw refusalOf(refused);
   const { to, count, rate, positions } = body;
-  return { vhost, queue, user: caller.user, to, search: wantedOrder(body), positions, count, rate };
+  const refused: BrokerError | undefined =
+    access.queue('read', queue) ?? (to === undefined ? access.exchange('write', '') : access.store(to));
+  if (refused !== undefined) throw refusalOf(refused);
+  const writable = to === undefined ? access.jobQueues.writable() : undefined;
+  return { vhost, queue, user: caller.user, to, writable, search: wantedOrder(body), positions, count, rate };
 }
 
 /** Answers with a task that was just started. `missing` are names of queues that do not exist. */

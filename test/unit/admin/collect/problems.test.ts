@@ -119,6 +119,17 @@ it('names each user whose clients publish without confirms once', async () => {
   ]);
 });
 
+it('names each user whose publishes the upgrade will refuse once, with the queues of all nodes', async () => {
+  const to = (queue: string) => ({ unpermittedPublishers: [{ user: 'mailer', vhost: '/', queues: [queue] }] });
+  expect(await told(to('payments'), {}, to('invoices'))).toMatchObject([
+    {
+      level: 'warning',
+      text: expect.stringMatching(/^user mailer publishes to job queues invoices, payments in virtual host \/ /),
+      about: { kind: 'user', name: 'mailer' },
+    },
+  ]);
+});
+
 it('names each queue with automatic acknowledgement once', async () => {
   const client = { user: 'app', vhost: 'shop', clientName: 'mailer', queue: 'jobs' };
   const found = await told({ autoAckClients: [client] }, {}, { autoAckClients: [client] });

@@ -13,10 +13,7 @@ let client: Client;
 
 /** The answer once there is one, and before that `undefined`. */
 function ask(id: string, isCancelled = false): { answer: unknown } {
-  const access = new SessionAccess(
-    { identity: new StoredIdentity('guest', gateway.access), vhost: '/' },
-    gateway.topology,
-  );
+  const access = new SessionAccess({ identity: new StoredIdentity('guest', gateway.access), vhost: '/' }, gateway);
   const asked: { answer: unknown } = { answer: undefined };
   const queues = trackingQueues(gateway, access, { vhost: '/', queue: undefined });
   void messageStates(gateway, queues.ok ? queues.value : [], id, isCancelled).then(result => {

@@ -57,7 +57,7 @@ async function answered<Answer>(question: Promise<Answer>): Promise<Answer> {
 }
 
 async function read(change: () => Promise<unknown> = async () => {}, withAttempts = false) {
-  const access = new SessionAccess({ identity: client.identity, vhost: '/' }, gateway.topology);
+  const access = new SessionAccess({ identity: client.identity, vhost: '/' }, gateway);
   const states = await answered(new StateReads(changingOnce(change)).read(access, { ...REQUEST, withAttempts }));
   if (!states.ok) throw new Error(states.error.code);
   return states.value;

@@ -5,9 +5,11 @@ import { SessionAccess } from '../../../../src/broker/access/session-access.ts';
 import { StoredIdentity } from '../../../../src/broker/access/stored-users.ts';
 import type { BrokerError } from '../../../../src/broker/port/broker-error.ts';
 import type { Topology } from '../../../../src/broker/topology/topology.ts';
-import { declareQueueIn, emptyTopology, exchangeNamed, table, text } from '../../../harness/broker/metadata.ts';
+import { LocalGateway } from '../../../harness/broker/local-gateway.ts';
+import { declareQueueIn, exchangeNamed, table, text } from '../../../harness/broker/metadata.ts';
 
 let access: AccessControl;
+let gateway: LocalGateway;
 let topology: Topology;
 let alice: SessionAccess;
 
@@ -16,9 +18,10 @@ beforeEach(() => {
   for (const record of INITIAL_ACCESS) access.put(record);
   access.apply({ kind: 'put-user', user: 'alice', mustBeNew: true, password: 'none', tags: [] });
   permit('^(alice|amq\\.gen)', '^(alice|amq\\.direct)', '^(alice|amq\\.direct)');
-  topology = emptyTopology().topology;
+  gateway = new LocalGateway();
+  topology = gateway.topology;
   for (const name of ['alice-topic', 'alice-other']) topology.declareExchange(exchangeNamed(name, 'topic'));
-  alice = new SessionAccess({ identity: new StoredIdentity('alice', access), vhost: '/' }, topology);
+  alice = new SessionAccess({ identity: new StoredIdentity('alice', access), vhost: '/' }, gateway);
 });
 
 const permit = (configure: string, write: string, read: string): unknown =>
@@ -183,7 +186,7 @@ describe('publishing', () => {
       write: '^{username}$',
       read: '',
     });
-    const other = new SessionAccess({ identity: new StoredIdentity('a.*', access), vhost: '/' }, topology);
+    const other = new SessionAccess({ identity: new StoredIdentity('a.*', access), vhost: '/' }, gateway);
     expect(other.publish('alice-topic', 'a.*')).toBeUndefined();
     expect(other.publish('alice-topic', 'abc')).toBeDefined();
   });
@@ -192,7 +195,7 @@ describe('publishing', () => {
     permitTopics('^{username}\\.{client_id}$', '');
     const device = new SessionAccess(
       { identity: new StoredIdentity('alice', access), vhost: '/', clientId: 'd.1' },
-      topology,
+      gateway,
     );
     // As in the routing keys that its topics become.
     expect(device.publish('alice-topic', 'alice.d/1')).toBeUndefined();

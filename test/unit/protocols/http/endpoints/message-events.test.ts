@@ -40,7 +40,7 @@ function newManagement(): object {
   const deps = { gateway, clock: gateway.clock, questions: { ask }, nextTurn: async () => {} };
   return {
     topology: gateway.topology,
-    accessOf: (of: Identity, vhost: string) => new SessionAccess({ identity: of, vhost }, gateway.topology),
+    accessOf: (of: Identity, vhost: string) => new SessionAccess({ identity: of, vhost }, gateway),
     states: new StateReads(deps),
     watches: new MessageWatches(deps),
   };

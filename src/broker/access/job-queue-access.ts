@@ -1,0 +1,186 @@
+/**
+ * The write permission for `amq.default` reaches every queue of a virtual host, and whoever reaches a job queue makes its workers run
+ * something. So to reach a job queue through the default exchange, a user also needs the write permission for its name. All ways are decided
+ * here:
+ *
+ * - a routing key or a reply address names the job queue;
+ * - the user sets a dead-letter target that leads there;
+ * - the user sends a message to a queue whose dead letters lead there. Nobody is logged in when a message expires, so this is checked when
+ *   it enters. That also covers targets which were set before the job queue became one.
+ *
+ * Before the cluster has version 78, nothing is refused, and the user is noted for `warren status` instead.
+ */
+import { attempt } from '../../lib/attempt.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { textsOf } from '../../message/field-table.ts';
+import type { ClusterGateway } from '../gateway/gateway.ts';
+import type { BrokerError } from '../port/broker-error.ts';
+import type { Identity, Operation } from '../port/identity.ts';
+import { DEFAULT_EXCHANGE } from '../port/names.ts';
+import type { Routable } from '../port/routable.ts';
+import type { QueueRecord } from '../records/topology-records.ts';
+import type { Route } from '../routing/router.ts';
+import { isDelayQueue } from '../topology/delay-queues.ts';
+import {
+  allJobQueues,
+  type DeadLetterWay,
+  jobQueueOf,
+  jobQueuesAt,
+  jobQueuesBehind,
+  type WaysGateway,
+  type WritableJobQueues,
+} from './job-queue-ways.ts';
+
+export type JobAccessGateway = WaysGateway & Pick<ClusterGateway, 'router' | 'version' | 'unpermittedPublishers'>;
+
+export interface JobAccessUser {
+  readonly identity: Identity;
+  readonly vhost: string;
+  allows(operation: Operation, queue: string): boolean;
+  /** Returns the error for a job queue that the user may not write. */
+  refusal(jobQueue: string): BrokerError;
+}
+
+export type AddressedMessage = Routable & { readonly exchange: string };
+
+/** The maximum number of remembered routing keys. Beyond it, all are forgotten. */
+const KEYS_MAX = 1_000;
+/** What STOMP, AMQP 1.0 and Spring put before the name of a queue in a reply address. */
+const QUEUE_PATH = /^\/(?:(?:amq\/queue|queues?|reply-queue)\/)?/;
+
+export class JobQueueAccess {
+  readonly #user: JobAccessUser;
+  readonly #gateway: JobAccessGateway;
+  /** Routing keys that name no job queue, or one that the user may write. */
+  readonly #openKeys = new Set<string>();
+  #lastKey: string | undefined;
+  /** Queues whose dead letters reach no forbidden job queue, whatever the message is. */
+  #openQueues = new WeakSet<QueueRecord>();
+  #lastRoute: Route | undefined;
+  /** The versions of permissions, parameters and queues for which these answers hold. */
+  #permissions = -1;
+  #parameters = -1;
+  #nextQueue = -1;
+
+  constructor(user: JobAccessUser, gateway: JobAccessGateway) {
+    this.#user = user;
+    this.#gateway = gateway;
+  }
+
+  /** Checks a routing key for the default exchange. Called for each message; the same key again costs four comparisons. */
+  key(key: string): BrokerError | undefined {
+    this.#refresh();
+    if (key === this.#lastKey) return undefined;
+    if (!this.#openKeys.has(key)) {
+      const jobQueue = jobQueueOf(this.#gateway, this.#user.vhost, key);
+      if (jobQueue !== undefined && !this.#mayWrite(jobQueue)) return this.#refuse(jobQueue);
+      if (this.#openKeys.size >= KEYS_MAX) this.#openKeys.clear();
+      this.#openKeys.add(key);
+    }
+    this.#lastKey = key;
+    return undefined;
+  }
+
+  /** A consumer sends its reply to this address with its own permissions, so the publisher must have them, too. */
+  replyAddress(address: string): BrokerError | undefined {
+    if (!address.startsWith('/')) return this.key(address);
+    const name = address.replace(QUEUE_PATH, '');
+    return this.key(address) ?? this.key(name) ?? this.key(attempt(() => decodeURIComponent(name)) ?? name);
+  }
+
+  /** Checks where the queues of a route send their dead letters. Called for each message; the same route again costs four comparisons. */
+  route(route: Route, message: AddressedMessage): BrokerError | undefined {
+    this.#refresh();
+    if (route === this.#lastRoute) return undefined;
+    const last = route.at(-1);
+    const isDelayed = last !== undefined && isDelayQueue(last.id);
+    const queues = isDelayed ? this.#gateway.router.routeAtOnce(this.#user.vhost, message.exchange, message) : route;
+    let isOpen = !isDelayed;
+    for (const queue of queues) {
+      if (this.#isOpen(queue)) continue;
+      isOpen = false;
+      const refused = this.#checkDeadLetters(queue, message);
+      if (refused !== undefined) return refused;
+    }
+    if (isOpen) this.#lastRoute = route;
+    return undefined;
+  }
+
+  /** Like `route`, for a message that is routed later. */
+  laterRoute(message: AddressedMessage): BrokerError | undefined {
+    return this.route(this.#gateway.router.routeAtOnce(this.#user.vhost, message.exchange, message), message);
+  }
+
+  /** Checks a queue into which the user moves or copies stored messages, whose routing keys can be any. */
+  target(queue: string): BrokerError | undefined {
+    return this.#check(jobQueuesAt(this.#gateway, this.#user.vhost, queue));
+  }
+
+  /** Checks a dead-letter target that the user sets. */
+  deadLetterWay(way: DeadLetterWay | undefined): BrokerError | undefined {
+    return this.#check(jobQueuesBehind(this.#gateway, this.#user.vhost, way));
+  }
+
+  /** For a redrive, whose messages name their own targets. Undefined while nothing is refused. */
+  writable(): WritableJobQueues | undefined {
+    if (!this.#isEnforced) return undefined;
+    const all = allJobQueues(this.#gateway, this.#user.vhost);
+    const only = all.filter(name => this.#mayWrite(name));
+    return 2 * only.length < all.length ? { only } : { except: all.filter(name => !this.#mayWrite(name)) };
+  }
+
+  #isOpen(queue: QueueRecord): boolean {
+    const way = this.#gateway.settings.of(queue).deadLetter;
+    if (way?.exchange !== DEFAULT_EXCHANGE || this.#openQueues.has(queue)) return true;
+    // The owner of a job queue decides where its failed jobs go.
+    const isOpen =
+      jobQueueOf(this.#gateway, queue.vhost, queue.name) !== undefined ||
+      (way.routingKey !== undefined &&
+        jobQueuesBehind(this.#gateway, queue.vhost, way).every(name => this.#mayWrite(name)));
+    if (isOpen) this.#openQueues.add(queue);
+    return isOpen;
+  }
+
+  #checkDeadLetters(queue: QueueRecord, message: AddressedMessage): BrokerError | undefined {
+    const way = this.#gateway.settings.of(queue).deadLetter!;
+    // The owner of another queue has bound it, and has chosen its target. The publisher has chosen neither.
+    const isBound = message.exchange !== DEFAULT_EXCHANGE && !this.#user.allows('configure', queue.name);
+    if (isBound && way.routingKey !== undefined) return undefined;
+    // A dead letter follows the header CC even if the protocol of its publisher does not.
+    const keys = [message.routingKey, ...message.moreRoutingKeys, ...textsOf(message.headers()?.get('CC'))];
+    return this.#check(jobQueuesBehind(this.#gateway, queue.vhost, way, keys));
+  }
+
+  #check(jobQueues: readonly string[]): BrokerError | undefined {
+    const forbidden = jobQueues.find(name => !this.#mayWrite(name));
+    return forbidden === undefined ? undefined : this.#refuse(forbidden);
+  }
+
+  #mayWrite(jobQueue: string): boolean {
+    return this.#user.allows('write', jobQueue);
+  }
+
+  get #isEnforced(): boolean {
+    return this.#gateway.version >= VERSIONS.v2_0_0;
+  }
+
+  #refuse(jobQueue: string): BrokerError | undefined {
+    if (this.#isEnforced) return this.#user.refusal(jobQueue);
+    this.#gateway.unpermittedPublishers.note(this.#user.identity, this.#user.vhost, jobQueue);
+    return undefined;
+  }
+
+  #refresh(): void {
+    const permissions = this.#user.identity.version;
+    const parameters = this.#gateway.parameters.version;
+    const { nextQueue } = this.#gateway.topology.counters;
+    if (permissions === this.#permissions && parameters === this.#parameters && nextQueue === this.#nextQueue) return;
+    this.#permissions = permissions;
+    this.#parameters = parameters;
+    this.#nextQueue = nextQueue;
+    this.#openKeys.clear();
+    this.#lastKey = undefined;
+    this.#openQueues = new WeakSet();
+    this.#lastRoute = undefined;
+  }
+}
