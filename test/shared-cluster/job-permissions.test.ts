@@ -48,7 +48,10 @@ async function amqp(use: (channel: ConfirmChannel) => unknown, user = 'mailer'):
     await use(channel);
     await channel.waitForConfirms();
   };
-  await Promise.race([closed, done().catch((error: Error) => error.message.includes('nacked') || closed)]);
+  await Promise.race([
+    closed,
+    done().catch(async (error: Error) => error.message.includes('nacked') || (await closed)),
+  ]);
 }
 
 const publish = (exchange: string, key: string, options?: Options.Publish) =>
@@ -57,7 +60,11 @@ const publish = (exchange: string, key: string, options?: Options.Publish) =>
 /** Declares a queue whose messages expire at once into the default exchange, and a fanout exchange with its name before it. */
 async function delayQueue(user: string, deadLetterRoutingKey?: string, name = `mails.${++count}`): Promise<string> {
   await amqp(async channel => {
-    await channel.assertQueue(name, { messageTtl: 0, deadLetterExchange: '', deadLetterRoutingKey });
+    await channel.assertQueue(name, {
+      messageTtl: 0,
+      deadLetterExchange: '',
+      ...(deadLetterRoutingKey && { deadLetterRoutingKey }),
+    });
     await channel.assertExchange(name, 'fanout');
     await channel.bindQueue(name, name, '');
   }, user);

@@ -13,13 +13,12 @@
 import { attempt } from '../../lib/attempt.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { textsOf } from '../../message/field-table.ts';
-import type { ClusterGateway } from '../gateway/gateway.ts';
 import type { BrokerError } from '../port/broker-error.ts';
 import type { Identity, Operation } from '../port/identity.ts';
 import { DEFAULT_EXCHANGE } from '../port/names.ts';
 import type { Routable } from '../port/routable.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
-import type { Route } from '../routing/router.ts';
+import type { Route, Router } from '../routing/router.ts';
 import { isDelayQueue } from '../topology/delay-queues.ts';
 import {
   allJobQueues,
@@ -30,8 +29,13 @@ import {
   type WaysGateway,
   type WritableJobQueues,
 } from './job-queue-ways.ts';
+import type { UnpermittedPublishers } from './unpermitted-publishers.ts';
 
-export type JobAccessGateway = WaysGateway & Pick<ClusterGateway, 'router' | 'version' | 'unpermittedPublishers'>;
+export interface JobAccessGateway extends WaysGateway {
+  readonly router: Router;
+  readonly version: number;
+  readonly unpermittedPublishers: UnpermittedPublishers;
+}
 
 export interface JobAccessUser {
   readonly identity: Identity;

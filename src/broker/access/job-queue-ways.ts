@@ -1,11 +1,19 @@
 /** Finds the job queues that a message reaches through the default exchange, directly or as a dead letter. */
 import { queueOfFailed } from '../../message/failed-queue.ts';
-import type { DeadLetterTarget } from '../../queue/commands/queue-config.ts';
-import type { ClusterGateway } from '../gateway/gateway.ts';
+import type { DeadLetterTarget, QueueConfig } from '../../queue/commands/queue-config.ts';
 import { JOB_SETTINGS } from '../policies/parameter-records.ts';
+import type { ParametersView } from '../policies/parameters.ts';
+import type { Policies } from '../policies/policies.ts';
 import { DEFAULT_EXCHANGE } from '../port/names.ts';
+import type { QueueRecord } from '../records/topology-records.ts';
+import type { TopologyView } from '../topology/topology.ts';
 
-export type WaysGateway = Pick<ClusterGateway, 'topology' | 'parameters' | 'settings'>;
+export interface WaysGateway {
+  readonly topology: TopologyView;
+  readonly parameters: ParametersView;
+  readonly settings: { readonly policies: Policies; of(queue: QueueRecord): QueueConfig };
+}
+
 export type DeadLetterWay = Pick<DeadLetterTarget, 'exchange' | 'routingKey'>;
 
 /** A dead letter is followed through this many queues. A longer chain counts as leading to every job queue. */
