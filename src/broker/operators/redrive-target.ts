@@ -1,7 +1,8 @@
 import { textsOf } from '../../message/field-table.ts';
 import { type FirstLife, firstLifeOf } from '../../message/first-life.ts';
 import type { BasicProperties } from '../../message/properties.ts';
-import { isWritable, jobQueuesAt, type WaysGateway, type WritableJobQueues } from '../access/job-queue-ways.ts';
+import { isWritable, jobQueuesAt, type WritableJobQueues } from '../access/job-queue-ways.ts';
+import type { ClusterGateway } from '../gateway/gateway.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { isPermanent } from './permanent-queues.ts';
 
@@ -20,7 +21,7 @@ interface Move {
  * returns the reason as a string.
  */
 export function redriveTarget(
-  gateway: WaysGateway,
+  gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'settings'>,
   { vhost, from, to, writable }: Move,
   properties: BasicProperties,
   { exchange, routingKey }: { readonly exchange: string; readonly routingKey: string },

@@ -1,4 +1,4 @@
-import type { WaysGateway } from '../../broker/access/job-queue-ways.ts';
+import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { redriveTarget } from '../../broker/operators/redrive-target.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { NO_DOUBTS } from '../../http-api/doubts.ts';
@@ -12,6 +12,8 @@ import { encodeSentBack } from '../../message/sent-back.ts';
 import type { RedriveRequest } from '../../service-definitions/requests/redrive-request.ts';
 import type { Task } from '../../service-definitions/task.ts';
 import type { PumpedMessage } from '../pump/ends.ts';
+
+type Gateway = Pick<ClusterGateway, 'topology' | 'parameters' | 'settings'>;
 
 /** What the earlier queue knows of a message, which continues in the next one. */
 export interface MessagePast {
@@ -37,7 +39,7 @@ const REASONS_MAX = 20;
 export class RedriveSelection {
   readonly #request: RedriveRequest;
   readonly #task: Pick<Task, 'vhost' | 'order'>;
-  readonly #gateway: WaysGateway;
+  readonly #gateway: Gateway;
   readonly #staying = new Map<string, number>();
   #missed = 0;
   /** The number of messages that were deleted, because their jobs are cancelled. */
@@ -45,7 +47,7 @@ export class RedriveSelection {
   /** The numbers of moved messages that the filter names only perhaps. */
   readonly doubts = { ...NO_DOUBTS };
 
-  constructor(task: Pick<Task, 'vhost' | 'order'>, gateway: WaysGateway) {
+  constructor(task: Pick<Task, 'vhost' | 'order'>, gateway: Gateway) {
     this.#request = task.order.request as unknown as RedriveRequest;
     this.#task = task;
     this.#gateway = gateway;
