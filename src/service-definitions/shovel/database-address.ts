@@ -1,4 +1,5 @@
 import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { loginIn, type RemoteAddress, URI, UriParameters, WrongPart } from './amqp-address.ts';
 
 export type DatabaseKind = 'postgresql' | 'mysql';
@@ -7,6 +8,9 @@ export type DatabaseKind = 'postgresql' | 'mysql';
 export interface DatabaseAddress extends Pick<RemoteAddress, 'host' | 'port' | 'login' | 'tls' | 'connectTimeoutMs'> {
   readonly kind: DatabaseKind;
   readonly database: string;
+  readonly sslMode: SslMode;
+  /** The first behaviour version whose nodes all accept the URI. */
+  readonly since: number;
   /** The URI without the login, for operators. */
   readonly shown: string;
   /** Names of parameters that have no effect, such as `ssl`. */
@@ -22,8 +26,11 @@ export const DATABASES: Readonly<Record<string, DatabaseKind>> = {
 };
 const PORTS: Readonly<Record<DatabaseKind, number>> = { postgresql: 5432, mysql: 3306 };
 const CONNECT_TIMEOUT_MS = 10_000;
-/** PostgreSQL's names, of which `prefer` and `allow` are missing, because they protect from nothing. */
-const TLS_MODES = ['disable', 'require', 'verify-full'];
+/** The values of libpq, PostgreSQL's client library. */
+const SSL_MODES = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'] as const;
+export type SslMode = (typeof SSL_MODES)[number];
+/** Nodes of 1.1.0 refuse a URI that names one of these, and its outbox would stop on them. */
+const LATER_MODES: readonly (string | undefined)[] = ['allow', 'prefer', 'verify-ca'];
 
 /** Reads a URI such as `postgresql://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full`. */
 export function parseDatabaseAddress(uri: string): Result<DatabaseAddress, string> {
@@ -40,9 +47,12 @@ export function parseDatabaseAddress(uri: string): Result<DatabaseAddress, strin
   if (number < 1 || number > 65_535) return failed(`port ${number} is out of range`);
   try {
     const parameters = new UriParameters(query);
-    const mode = parameters.text('sslmode') ?? 'disable';
-    if (!TLS_MODES.includes(mode)) return failed(`sslmode must be one of ${TLS_MODES.join(', ')}`);
-    const tls = mode === 'disable' ? undefined : { ...parameters.tls(), isVerified: mode === 'verify-full' };
+    const named = parameters.text('sslmode');
+    const mode = SSL_MODES.find(known => known === (named ?? 'prefer'));
+    if (mode === undefined) return failed(`sslmode must be one of ${SSL_MODES.join(', ')}`);
+    const tls = tlsOf(mode, parameters);
+    // Everybody can get a certificate from a public authority.
+    if (mode === 'verify-ca' && tls?.authorityFile === undefined) return failed('sslmode=verify-ca needs cacertfile=');
     const connectTimeoutMs = parameters.number('connection_timeout') || CONNECT_TIMEOUT_MS;
     const isUnchecked = mode === 'require' && tls?.authorityFile !== undefined;
     const isOverruled = mode === 'require' && parameters.text('verify') === 'verify_peer';
@@ -53,6 +63,8 @@ export function parseDatabaseAddress(uri: string): Result<DatabaseAddress, strin
       database: decodeURIComponent(path.slice(1)),
       login: loginIn(userInfo, ''),
       tls,
+      sslMode: mode,
+      since: LATER_MODES.includes(named) ? VERSIONS.v2_0_0 : 0,
       connectTimeoutMs,
       shown: `${scheme}://${host}${port ? `:${port}` : ''}${path}`,
       ignored: [...parameters.unread(), ...(isUnchecked ? ['cacertfile'] : []), ...(isOverruled ? ['verify'] : [])],
@@ -62,6 +74,13 @@ export function parseDatabaseAddress(uri: string): Result<DatabaseAddress, strin
     if (error instanceof URIError) return failed('a part is not encoded correctly');
     throw error;
   }
+}
+
+/** A mode that can do without TLS reads no parameters of it, so nobody can take a certificate in the URI for a protection. */
+function tlsOf(mode: SslMode, parameters: UriParameters): DatabaseAddress['tls'] {
+  if (mode === 'disable') return undefined;
+  const isOptional = mode === 'allow' || mode === 'prefer';
+  return { ...(isOptional ? new UriParameters('') : parameters).tls(), isVerified: mode.startsWith('verify-') };
 }
 
 /** Says why a new shovel cannot use an address with parameters that have no effect: they may ask for TLS. */

@@ -1,3 +1,8 @@
+import type { Socket } from 'node:net';
+import type { Result } from '../../lib/result.ts';
+import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
+import type { TlsOptions } from '../../service-definitions/shovel/tls-options.ts';
+
 /** A value in a statement, and in the rows of an answer. Numbers are texts in answers, so that they keep all digits. */
 export type SqlValue = string | number | null;
 export type SqlRow = Readonly<Record<string, string | Uint8Array | null>>;
@@ -46,6 +51,19 @@ export interface Database {
   /** Ends the connection after the statements that are in flight. */
   close(): Promise<void>;
 }
+
+export interface LoginFailure {
+  /** `no-tls`: the database does not offer TLS. `refused`: the handshake has failed, or the user may not connect in this way. */
+  readonly cause: 'no-tls' | 'refused' | 'other';
+  readonly reason: string;
+}
+
+/** Logs in over an open socket, or without one at the Unix-domain socket of the address. The listener hears nothing of a failed login. */
+export type LogIn = (
+  address: DatabaseAddress,
+  link: { readonly socket: Socket | undefined; readonly tls: TlsOptions | undefined },
+  listener: DatabaseListener,
+) => Promise<Result<Database, LoginFailure>>;
 
 /**
  * The database ends a statement that waits for a lock, or runs, for longer than this. A limit in the client would not do: the session of a

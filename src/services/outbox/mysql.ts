@@ -1,14 +1,15 @@
+import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import type { Connection, ResultSetHeader } from 'mysql2/promise';
-import { failed, type Result, succeeded } from '../../lib/result.ts';
-import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
-import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
-import { dial } from '../dial/dial.ts';
+import { SystemClock } from '../../lib/clock.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import {
   ANSWER_MS_MAX,
   type Database,
-  type DatabaseListener,
   type Dialect,
   LOCK_SECONDS_MAX,
+  type LogIn,
+  type LoginFailure,
   reasonOf,
   type SqlAnswer,
   type SqlRow,
@@ -46,45 +47,63 @@ const answerOf = (answer: MysqlResult): SqlAnswer =>
 /** The error of the client if the user's password may be sent only over TLS. That is the default of MySQL 8. */
 const NEEDS_TLS = 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED';
 
-export async function openMysql(
-  { host, port, database, login, connectTimeoutMs, tls }: DatabaseAddress,
-  { lost }: DatabaseListener,
-): Promise<Result<Database, string>> {
-  const options = tls === undefined ? succeeded(undefined) : await tlsOptions({ host, tls });
-  if (!options.ok) return options;
+const ENDED = 'the connection to the database has ended';
+const CAUSES = new Map<string | undefined, LoginFailure['cause']>([
+  ['HANDSHAKE_NO_SSL_SUPPORT', 'no-tls'],
+  ['HANDSHAKE_SSL_ERROR', 'refused'],
+]);
+
+const PROTOCOL_VERSION = 10;
+const CLIENT_SSL = 0x800;
+
+/**
+ * Whether the server's greeting (HandshakeV10) lacks TLS. The greeting stays in the socket. The library would end such a connection, and after
+ * `max_connect_errors` of those the server blocks the host.
+ */
+async function lacksTls(socket: Socket, timeoutMs: number): Promise<boolean> {
+  const late = (): void => void socket.destroy(new Error(`no answer within ${timeoutMs / 1_000} s`));
+  await once(socket, 'readable').finally(new SystemClock().after(timeoutMs, late));
+  const greeting: Buffer | null = socket.read();
+  if (greeting === null) throw new Error(ENDED);
+  socket.unshift(greeting);
+  // The flags follow the server's version, the connection's id, eight random bytes and a filler.
+  const flagsAt = greeting.indexOf(0, 5) + 14;
+  const hasFlags = greeting[4] === PROTOCOL_VERSION && flagsAt >= 19 && flagsAt + 2 <= greeting.length;
+  return hasFlags && (greeting.readUInt16LE(flagsAt) & CLIENT_SSL) === 0;
+}
+
+export const logInToMysql: LogIn = async (address, { socket, tls }, { lost }) => {
+  const { host, port, database, login, connectTimeoutMs, sslMode } = address;
   const { createConnection } = await import('mysql2/promise');
-  const dialed = await dial({ host, port }, { timeoutMs: connectTimeoutMs }).then(succeeded, error =>
-    failed(reasonOf(error)),
-  );
-  if (!dialed.ok) return dialed;
-  const name = options.value?.servername ?? host;
+  const name = tls?.servername ?? host;
   let connection: Connection | undefined;
   try {
+    const isOptional = sslMode === 'allow' || sslMode === 'prefer';
+    const ssl = tls && isOptional && (await lacksTls(socket!, connectTimeoutMs)) ? undefined : tls;
     connection = await createConnection({
       // The library gives TLS no name for an IP address. Node.js then checks the certificate against `_host`, or else against "localhost".
-      stream: Object.assign(dialed.value, { _host: name }),
+      stream: socket && Object.assign(socket, { _host: name }),
       host: name,
       port,
       database,
       user: login.user,
       password: login.password,
-      ...(options.value !== undefined && {
-        ssl: { ...options.value, verifyIdentity: options.value.rejectUnauthorized },
-      }),
+      ...(ssl && { ssl: { ...ssl, verifyIdentity: sslMode === 'verify-full' } }),
       connectTimeout: connectTimeoutMs,
       charset: 'utf8mb4',
       multipleStatements: true,
       // Bodies may be binary. All other values are read as texts.
       typeCast: field => (field.name === 'body' ? field.buffer() : field.string('utf8')),
     });
-    connection.on('error', error => lost(reasonOf(error)));
-    connection.on('end', () => lost('the connection to the database has ended'));
+    connection.on('error', () => {});
     const opened = connection;
     const query: Database['query'] = async (sql, values = []) => {
       const [answer] = await opened.query({ sql, values: [...values], timeout: ANSWER_MS_MAX });
       return answerOf(answer as MysqlResult);
     };
     for (const statement of SESSION) await query(statement);
+    connection.on('error', error => lost(reasonOf(error)));
+    connection.on('end', () => lost(ENDED));
     return succeeded({
       dialect: DIALECT,
       query,
@@ -100,9 +119,11 @@ export async function openMysql(
     });
   } catch (error) {
     connection?.destroy();
-    dialed.value.destroy();
-    if ((error as NodeJS.ErrnoException).code === NEEDS_TLS)
-      return failed('this user needs TLS: add ?sslmode=require to the URI');
-    return failed(reasonOf(error));
+    const { code } = error as NodeJS.ErrnoException;
+    const reason =
+      code === NEEDS_TLS
+        ? 'this user needs TLS: enable it in the database, and do not set sslmode=disable'
+        : reasonOf(error);
+    return failed({ cause: CAUSES.get(code) ?? 'other', reason });
   }
-}
+};

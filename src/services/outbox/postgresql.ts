@@ -1,15 +1,13 @@
 import type { QueryResult } from 'pg';
-import { failed, type Result, succeeded } from '../../lib/result.ts';
-import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { SLEEP_LOCK, WAKE_CHANNEL } from '../../service-definitions/shovel/outbox-schema.ts';
-import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
-import { dial } from '../dial/dial.ts';
 import {
   ANSWER_MS_MAX,
   type Database,
-  type DatabaseListener,
   type Dialect,
   LOCK_SECONDS_MAX,
+  type LogIn,
+  type LoginFailure,
   reasonOf,
   type SqlAnswer,
   STATEMENT_SECONDS_MAX,
@@ -36,43 +34,45 @@ const LIMITS = [
   `SET LOCAL statement_timeout = '${STATEMENT_SECONDS_MAX}s'`,
 ];
 
-export async function openPostgresql(
-  { host, port, database, login, connectTimeoutMs, tls }: DatabaseAddress,
-  { lost, woken }: DatabaseListener,
-): Promise<Result<Database, string>> {
-  const options = tls === undefined ? succeeded(undefined) : await tlsOptions({ host, tls });
-  if (!options.ok) return options;
-  const { Client, types } = await import('pg');
+/** The class of SQLSTATE for a wrong password, and for a connection that `pg_hba.conf` does not allow. */
+const INVALID_AUTHORIZATION = '28';
+
+/** `sqlState` is undefined for errors of the library, which have no codes. */
+function causeOf(reason: string, sqlState: string | undefined): LoginFailure['cause'] {
+  if (sqlState !== undefined) return sqlState.startsWith(INVALID_AUTHORIZATION) ? 'refused' : 'other';
+  if (reason === 'The server does not support SSL connections') return 'no-tls';
+  return reason === 'timeout expired' ? 'other' : 'refused';
+}
+
+export const logInToPostgresql: LogIn = async (address, { socket, tls }, { lost, woken }) => {
+  const { host, port, database, login, connectTimeoutMs, sslMode } = address;
+  const { Client, DatabaseError, types } = await import('pg');
   const bytes = types.getTypeParser(BYTEA);
-  // As in libpq, a host that begins with a slash is the directory of a Unix-domain socket. The library opens that one.
-  const dialed = host.startsWith('/')
-    ? succeeded(undefined)
-    : await dial({ host, port }, { timeoutMs: connectTimeoutMs }).then(succeeded, error => failed(reasonOf(error)));
-  if (!dialed.ok) return dialed;
-  const socket = dialed.value;
   const client = new Client({
     // The library expects to open the socket itself, and uses the host only for the certificate.
     ...(socket && {
       stream: () => Object.assign(socket, { connect: () => queueMicrotask(() => socket.emit('connect')) }),
     }),
-    host: options.value?.servername ?? host,
+    host: tls?.servername ?? host,
     port,
     database,
     user: login.user,
     password: login.password,
-    ssl: options.value ?? false,
+    ssl: tls ? { ...tls, ...(sslMode === 'verify-ca' && { checkServerIdentity: () => undefined }) } : false,
     connectionTimeoutMillis: connectTimeoutMs,
     query_timeout: ANSWER_MS_MAX,
     types: { getTypeParser: (type: number) => (type === BYTEA ? bytes : (text: string) => text) },
   });
-  client.on('error', error => lost(reasonOf(error)));
-  client.on('end', () => lost('the connection to the database has ended'));
-  client.on('notification', woken);
+  client.on('error', () => {});
   try {
     await client.connect();
   } catch (error) {
-    return failed(reasonOf(error));
+    const reason = reasonOf(error);
+    return failed({ cause: causeOf(reason, error instanceof DatabaseError ? error.code : undefined), reason });
   }
+  client.on('error', error => lost(reasonOf(error)));
+  client.on('end', () => lost('the connection to the database has ended'));
+  client.on('notification', woken);
   let last: Promise<unknown> = Promise.resolve();
   /** The statements of one request are one transaction. Future versions of `pg` refuse a request while another one runs. */
   const run = async (statements: readonly string[]): Promise<readonly SqlAnswer[]> => {
@@ -125,4 +125,4 @@ export async function openPostgresql(
     wake: async () => void (await query(`SELECT pg_advisory_unlock${lock}`)),
     close: () => client.end(),
   });
-}
+};

@@ -1,13 +1,13 @@
 import { execFileSync, type SpawnOptions, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { KeyAndCertificate } from '../../../src/cli/server/throw-away-authority.ts';
 import type { DatabaseAddress, DatabaseKind } from '../../../src/service-definitions/shovel/database-address.ts';
 import { parseDatabaseAddress } from '../../../src/service-definitions/shovel/database-address.ts';
 import { OUTBOX, outboxSchema, readerTableOf } from '../../../src/service-definitions/shovel/outbox-schema.ts';
 import type { Database } from '../../../src/services/outbox/database.ts';
-import { openMysql } from '../../../src/services/outbox/mysql.ts';
-import { openPostgresql } from '../../../src/services/outbox/postgresql.ts';
+import { openDatabase } from '../../../src/services/outbox/open-database.ts';
 import { valueOrError } from '../results.ts';
 import { eventually } from '../waiting.ts';
 import { freePort } from './free-port.ts';
@@ -23,6 +23,8 @@ const PASSWORD = 'secret';
 interface Program {
   readonly create: (directory: string) => readonly string[];
   readonly run: (directory: string, port: number) => readonly string[];
+  /** Further arguments that turn TLS on, with the files `server.crt` and `server.key` in the directory. */
+  readonly withTls: readonly string[];
   /** Ends the server without any preparation, so that it has to recover. PostgreSQL's processes share memory, and must end together. */
   readonly killWith: NodeJS.Signals;
   /** SQL before the password of a new user. */
@@ -44,6 +46,7 @@ const MARIADB: Program = {
     '--skip-test-db',
   ],
   run: (directory, port) => ['mariadbd', '--no-defaults', ...serverIn(directory, port)],
+  withTls: ['--ssl-cert=server.crt', '--ssl-key=server.key'],
   killWith: 'SIGKILL',
   password: 'IDENTIFIED BY',
   uri: (login, port) => `mysql://${login}@127.0.0.1:${port}/mysql`,
@@ -53,7 +56,6 @@ const mysqlIn = (bin: string): Program => ({
   ...MARIADB,
   create: directory => [join(bin, 'mysqld'), '--no-defaults', '--initialize-insecure', `--datadir=${directory}`],
   run: (directory, port) => [join(bin, 'mysqld'), '--no-defaults', '--mysqlx=OFF', ...serverIn(directory, port)],
-  uri: (login, port) => `${MARIADB.uri(login, port)}?sslmode=require`,
 });
 
 const PROGRAMS: Readonly<Record<DatabaseKind, Program>> = {
@@ -63,6 +65,7 @@ const PROGRAMS: Readonly<Record<DatabaseKind, Program>> = {
       ...[postgresql('postgres'), '-D', directory, '-p', String(port), '-k', directory],
       ...['-c', 'listen_addresses=127.0.0.1'],
     ],
+    withTls: ['-c', 'ssl=on'],
     killWith: 'SIGQUIT',
     password: 'PASSWORD',
     uri: (login, port) => `postgresql://${login}@127.0.0.1:${port}/postgres`,
@@ -87,6 +90,7 @@ export class OwnDatabase {
   readonly #program: Program;
   readonly #directory: string;
   #pid = 0;
+  #hasTls = false;
 
   private constructor(kind: DatabaseKind, port: number) {
     this.kind = kind;
@@ -109,6 +113,7 @@ export class OwnDatabase {
   /** Starts the server, unless it is running. */
   async run(): Promise<void> {
     const [command, ...words] = this.#program.run(this.#directory, this.port);
+    if (this.#hasTls) words.push(...this.#program.withTls);
     await eventually('the database to answer', async () => {
       if (this.#pid === 0 || !isAlive(this.#pid)) {
         const options = { ...this.#account, cwd: this.#directory, stdio: 'ignore' } as const;
@@ -119,6 +124,17 @@ export class OwnDatabase {
       await client.close();
       return true;
     });
+  }
+
+  /** Starts the server again with TLS, and with further files in its directory. */
+  async enableTls({ certificate, key }: KeyAndCertificate, more: Readonly<Record<string, string>> = {}): Promise<void> {
+    await this.kill();
+    for (const [name, text] of Object.entries({ 'server.crt': certificate, 'server.key': key, ...more })) {
+      writeFileSync(join(this.#directory, name), text, { mode: 0o600 });
+      chownSync(join(this.#directory, name), numberOf('-u'), numberOf('-g'));
+    }
+    this.#hasTls = true;
+    await this.run();
   }
 
   async kill(): Promise<void> {
@@ -156,8 +172,7 @@ export class OwnDatabase {
 
   /** Throws if the server does not answer. */
   async connect(lost: (reason: string) => void = () => {}): Promise<Database> {
-    const open = this.kind === 'postgresql' ? openPostgresql : openMysql;
-    const opened = await open(valueOrError(parseDatabaseAddress(this.uri())) as DatabaseAddress, {
+    const opened = await openDatabase(valueOrError(parseDatabaseAddress(this.uri())) as DatabaseAddress, {
       lost,
       woken: () => {},
     });

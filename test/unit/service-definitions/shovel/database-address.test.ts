@@ -19,7 +19,8 @@ describe('the URI of a database', () => {
       host: '::1',
       port: 3307,
       login: { user: 'warren', password: '' },
-      tls: undefined,
+      sslMode: 'prefer',
+      tls: { isVerified: false },
     });
   });
 
@@ -27,6 +28,8 @@ describe('the URI of a database', () => {
     ['ssl=true', ['ssl']],
     ['sslmode=require&ssl-mode=REQUIRED&connection_timeout=5', ['ssl-mode']],
     ['cacertfile=/ca.pem', ['cacertfile']],
+    ['sslmode=prefer&certfile=/c.pem&verify=yes', ['certfile', 'verify']],
+    ['sslmode=verify-ca&cacertfile=/ca.pem', []],
     ['sslmode=require&cacertfile=/ca.pem', ['cacertfile']],
     ['sslmode=require&verify=verify_peer', ['verify']],
     ['sslmode=verify-full&verify=verify_none', []],
@@ -43,7 +46,8 @@ describe('the URI of a database', () => {
     ['postgresql://warren@/shop', /host is missing/],
     ['postgresql://warren@db', /name of the database is missing/],
     ['postgresql://warren@db:70000/shop', /out of range/],
-    ['postgresql://warren@db/shop?sslmode=prefer', /sslmode must be one of/],
+    ['postgresql://warren@db/shop?sslmode=required', /sslmode must be one of/],
+    ['postgresql://warren@db/shop?sslmode=verify-ca', /needs cacertfile=/],
     ['postgresql://%E0%A4%A@db/shop', /not encoded correctly/],
     ['postgresql://warren:s@cret@db/shop', /write @ as %40/],
     ['postgresql://warren:s/cret#@db/shop', /write @ as %40/],

@@ -17,8 +17,7 @@ import {
 import { type HttpAddress, parseHttpAddress } from '../../../../src/service-definitions/shovel/http-address.ts';
 import { checkedWith, dial } from '../../../../src/services/dial/dial.ts';
 import { reachAlone } from '../../../../src/services/ends/reach.ts';
-import { openMysql } from '../../../../src/services/outbox/mysql.ts';
-import { openPostgresql } from '../../../../src/services/outbox/postgresql.ts';
+import { openDatabase } from '../../../../src/services/outbox/open-database.ts';
 import { HttpCaller } from '../../../../src/services/webhooks/http-caller.ts';
 import { NameResolver } from '../../../../src/services/webhooks/name-resolver.ts';
 import { WebhookHosts } from '../../../../src/services/webhooks/webhook-hosts.ts';
@@ -64,10 +63,11 @@ interface User {
 }
 
 const database =
-  (scheme: string, open: typeof openMysql): User['at'] =>
+  (scheme: string): User['at'] =>
   (port, file) => {
     const address = parseDatabaseAddress(`${scheme}://u:p@${HOST}:${port}/shop?sslmode=verify-full&cacertfile=${file}`);
-    return () => open(valueOrError(address) as DatabaseAddress, { lost: ignore, woken: ignore }).then(valueOrError);
+    return () =>
+      openDatabase(valueOrError(address) as DatabaseAddress, { lost: ignore, woken: ignore }).then(valueOrError);
   };
 
 const directory =
@@ -96,14 +96,14 @@ const USERS: Readonly<Record<string, User>> = {
     },
   },
   PostgreSQL: {
-    at: database('postgresql', openPostgresql),
+    at: database('postgresql'),
     greet: async socket => {
       await read(socket, 8);
       socket.write('S');
     },
   },
   MySQL: {
-    at: database('mysql', openMysql),
+    at: database('mysql'),
     greet: async socket => {
       const parts = [[10], '8.0.33\0', [1, 0, 0, 0], 'x'.repeat(8), [0, 0x00, 0x8a, 45, 2, 0, 0x08, 0x00, 21]];
       const rest = [Array(10).fill(0), `${'x'.repeat(12)}\0`, 'mysql_native_password\0'];
@@ -189,7 +189,7 @@ it('PostgreSQL takes a host that begins with a slash for the directory of a Unix
   const address = valueOrError(
     parseDatabaseAddress(`postgresql://u:p@${encodeURIComponent(directory)}/shop`),
   ) as DatabaseAddress;
-  const reason = await openPostgresql(address, { lost: ignore, woken: ignore });
+  const reason = await openDatabase(address, { lost: ignore, woken: ignore });
   expect([valueOrError(reason), seen]).toEqual([
     expect.stringMatching(/terminated/),
     [expect.stringContaining('shop')],

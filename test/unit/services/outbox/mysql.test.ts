@@ -5,7 +5,7 @@ import {
   type DatabaseAddress,
   parseDatabaseAddress,
 } from '../../../../src/service-definitions/shovel/database-address.ts';
-import { openMysql } from '../../../../src/services/outbox/mysql.ts';
+import { openDatabase } from '../../../../src/services/outbox/open-database.ts';
 import { valueOrError } from '../../../harness/results.ts';
 
 const PLUGIN = 'caching_sha2_password\0';
@@ -16,7 +16,7 @@ const send = (socket: Socket, number: number, ...parts: readonly (string | reado
   socket.write(Buffer.concat([Buffer.from([payload.length, 0, 0, number]), payload]));
 };
 
-it('names the setting that a user of MySQL 8 needs', async () => {
+it('says that a user of MySQL 8 needs TLS', async () => {
   // The greeting of MySQL 8, and its request for the password itself.
   const server = createServer(socket => {
     const [connection, low, charset, status, high] = [[1, 0, 0, 0], [0x00, 0x82], [45], [2, 0], [0x08, 0x00]] as const;
@@ -28,6 +28,8 @@ it('names the setting that a user of MySQL 8 needs', async () => {
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
   const address = valueOrError(parseDatabaseAddress(`mysql://warren:secret@127.0.0.1:${port}/shop`)) as DatabaseAddress;
-  expect(valueOrError(await openMysql(address, { lost: () => {}, woken: () => {} }))).toMatch(/add \?sslmode=require/);
+  expect(valueOrError(await openDatabase(address, { lost: () => {}, woken: () => {} }))).toMatch(
+    /^this user needs TLS/,
+  );
   server.close();
 });
