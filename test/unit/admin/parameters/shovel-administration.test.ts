@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Management } from '../../../../src/admin/management.ts';
 import { ShovelAdministration } from '../../../../src/admin/parameters/shovel-administration.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { LocalGateway } from '../../../harness/broker/local-gateway.ts';
 import { exported, localManagement } from '../../../harness/broker/management.ts';
 
@@ -216,4 +217,17 @@ describe('a shovel', () => {
     expect(management.parameters.parameters().map(({ component }) => component)).toEqual(['shovel']);
     expect((await exported(management)).parameters).toMatchObject([{ component: 'shovel', value: VALUE }]);
   });
+});
+
+it('refuses an sslmode that nodes of 1.1.0 do not know until the upgrade is finished', async () => {
+  const { management, gateway } = localManagement();
+  const set = (query: string) => {
+    const value = { 'src-uri': `postgresql://warren@db/shop${query}`, 'src-table': 'outbox', 'dest-uri': 'amqp://' };
+    return management.shovels.set(PLACE, value, { isAdministrator: true });
+  };
+  gateway.version = VERSIONS.v2_0_0 - 1;
+  expect(await set('?sslmode=prefer')).toMatchObject({ error: { text: expect.stringContaining('finish-upgrade') } });
+  for (const query of ['', '?sslmode=require']) expect(await set(query)).toMatchObject({ ok: true });
+  gateway.version = VERSIONS.v2_0_0;
+  expect(await set('?sslmode=prefer')).toMatchObject({ ok: true });
 });
