@@ -275,11 +275,11 @@ it('a definition of LavinMQ works unchanged', async () => {
   expect(await countOf('old')).toBe(0);
 });
 
-it('messages name their addresses, and each endpoint has a secret of its own', async () => {
+it('messages name their addresses, and each customer has a secret of its own', async () => {
   const [one, other] = [await Receiver.start(), await Receiver.start()];
-  await addWebhook('customers', { 'dest-uri-header': 'callback' });
+  await addWebhook('customers', { 'dest-uri-header': 'callback', 'dest-key-header': 'customer' });
   const url = `http://${one.authority}/a`;
-  const secret = await runWarren(cluster, 'shovels', 'secret', 'customers', '--endpoint', url);
+  const secret = await runWarren(cluster, 'shovels', 'secret', 'customers', '--key', 'ann');
   expect(secret).toMatchObject({ code: 0, out: expect.stringMatching(/^whsec_\S{44}\n$/) });
   await send('customers', ['1'], { headers: { callback: url } });
   await send('customers', ['2'], { headers: { callback: `http://${other.authority}/b` } });
@@ -370,6 +370,7 @@ describe('the queue of a webhook with an exchange', () => {
     'src-exchange': 'amq.direct',
     'src-exchange-key': name,
     'dest-uri-header': 'callback',
+    'dest-key-header': 'customer',
     ...more,
   });
   const define = (name: string, more: object = {}) =>
@@ -458,7 +459,12 @@ it('customers that hang, fail or want a pause do not stop another one on their h
     fail: status(500),
     busy: status(429, { 'retry-after': '300' }),
   });
-  const value = { 'dest-uri-header': 'callback', 'dest-timeout': 600, 'src-prefetch-count': 20 };
+  const value = {
+    'dest-uri-header': 'callback',
+    'dest-key-header': 'customer',
+    'dest-timeout': 600,
+    'src-prefetch-count': 20,
+  };
   await addWebhook('neighbours', value, { arguments: { 'x-circuit-breaker': 2 } });
   const to = (path: string) => ({ headers: { callback: `http://${receiver.authority}/${path}` } });
   for (const body of ['hang', 'fail', 'busy'])

@@ -191,7 +191,12 @@ await runAcceptance(`1,000 HTTP endpoints behind one queue, seed ${values.seed}`
     const customers = new Customers();
     try {
       await customers.start();
-      const value = { 'src-uri': 'amqp://', 'src-queue': QUEUE, 'dest-uri-header': 'callback' };
+      const value = {
+        'src-uri': 'amqp://',
+        'src-queue': QUEUE,
+        'dest-uri-header': 'callback',
+        'dest-key-header': 'customer',
+      };
       await cluster.ask(admin => admin.api('PUT', `parameters/shovel/%2F/${QUEUE}`, { value }));
       await eventually(
         'the shovel',

@@ -65,7 +65,7 @@ export const SHOVEL_COMMANDS: readonly Command[] = [
     flags: [
       IN_VHOST,
       { name: 'key', value: 'KEY', help: "the customer's key, if messages name it in the header of dest-key-header" },
-      { name: 'endpoint', value: 'URL', help: 'the endpoint, if messages name their addresses but no key' },
+      { name: 'endpoint', value: 'URL', help: 'the endpoint, for a webhook without dest-key-header' },
       { name: 'renew', help: 'renew the secrets of all endpoints; the last ones stay valid until the next renewal' },
       ...CONNECTION_FLAGS,
     ],

@@ -393,13 +393,15 @@ export const WEBHOOK_HOSTS = { WARREN_PUSH_HOSTS: '127.0.0.1' };
 export const WEBHOOK_SECRET = `whsec_${Buffer.from('a secret that outlives a release').toString('base64')}`;
 
 /** Stores two webhooks that take their addresses from messages, one with a secret and one without. Neither has a message. */
-export async function storeWebhooks(cluster: ServerCluster): Promise<void> {
-  const add = (name: string, more: object): Promise<string> => {
-    const definition = { 'src-uri': 'amqp://', 'src-queue': name, 'dest-uri-header': 'callback', ...more };
-    return warren(cluster, 'shovels', 'add', name, JSON.stringify(definition));
-  };
-  await add('signed', { 'dest-secret': WEBHOOK_SECRET });
-  await add('unsigned', {});
+export async function storeWebhooks(cluster: ServerCluster, release: string): Promise<void> {
+  const definitionOf = (name: string) => ({ 'src-uri': 'amqp://', 'src-queue': name, 'dest-uri-header': 'callback' });
+  // A webhook without keys can only be imported.
+  const value = { ...definitionOf('signed'), 'dest-secret': WEBHOOK_SECRET };
+  const parameters = [{ vhost: '/', component: 'shovel', name: 'signed', value }];
+  await cluster.ask(client => client.api('POST', 'definitions', { parameters }));
+  await warren(cluster, 'shovels', 'resume', 'signed');
+  const keys = WITHOUT_ADDITIONS.includes(release) ? {} : { 'dest-key-header': 'customer' };
+  await warren(cluster, 'shovels', 'add', 'unsigned', JSON.stringify({ ...definitionOf('unsigned'), ...keys }));
   await eventually('the queues of the webhooks', async () => {
     const listed = await warren(cluster, 'queues', 'list', '--columns', 'name', '--json');
     return listed.includes('"signed"') && listed.includes('"unsigned"');

@@ -2,12 +2,15 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Management } from '../../../../src/admin/management.ts';
 import { ShovelAdministration } from '../../../../src/admin/parameters/shovel-administration.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { newSecret } from '../../../../src/service-definitions/shovel/webhook-signature.ts';
 import { LocalGateway } from '../../../harness/broker/local-gateway.ts';
 import { exported, localManagement } from '../../../harness/broker/management.ts';
 
 const VALUE = { 'src-uri': 'amqp://ann:secret@/', 'src-queue': 'a', 'dest-uri': 'amqp://h', 'dest-queue': 'b' };
 const PLACE = { vhost: '/', name: 's' };
 const PARAMETER = { ...PLACE, component: 'shovel', value: JSON.stringify(VALUE) };
+const KEYLESS = { 'dest-uri-header': 'callback' };
+const EXPORTED = { ...KEYLESS, 'dest-secret': [newSecret()] };
 const POLICYMAKER = { isAdministrator: false };
 
 let management: Management;
@@ -64,7 +67,7 @@ describe('the secret of a shovel with an HTTP endpoint', () => {
   });
 
   it('is another one for each key, and a renewal says that it concerns all', async () => {
-    await define({ 'dest-uri-header': 'callback' });
+    await imported(EXPORTED);
     expect(await secret(false, undefined, 'a/1')).toMatch(/has no dest-key-header/);
     await define({ 'dest-uri-header': 'callback', 'dest-key-header': 'customer' });
     const ofKeys = () => Promise.all(['a/1', 'a/2', 'b/1'].map(key => secret(false, undefined, key)));
@@ -73,7 +76,8 @@ describe('the secret of a shovel with an HTTP endpoint', () => {
     expect(await secret()).toMatch(/name the key/);
     expect(await secret(true, undefined, 'a/1')).toMatch(/invalid.*a renewal concerns all customers/);
     expect(await ofKeys()).toEqual(first);
-    expect(await secret(true, 'https://a.example')).toMatch(/^the secrets of all endpoints/);
+    expect(await secret(false, 'https://a.example')).toMatch(/invalid.*name the key/);
+    expect(await secret(true)).toMatch(/^the secrets of all endpoints/);
     expect(await management.shovels.secret(PLACE, { isRenewed: true }, POLICYMAKER)).toMatchObject({
       value: { secret: undefined },
     });
@@ -90,8 +94,29 @@ describe('the secret of a shovel with an HTTP endpoint', () => {
     expect(new Set([first, second, third]).size).toBe(3);
   });
 
-  it('is another one for each address that messages name', async () => {
-    await define({ 'dest-uri-header': 'callback' });
+  it('never follows from the addresses of a new webhook', async () => {
+    const refused = { ok: false, error: { text: expect.stringContaining("needs 'dest-key-header'") } };
+    expect(await define(KEYLESS)).toMatchObject(refused);
+    expect(await define(EXPORTED)).toMatchObject(refused);
+    await define({ ...KEYLESS, 'dest-key-header': 'customer' });
+    expect(await define(KEYLESS)).toMatchObject(refused);
+    expect(JSON.stringify(await imported(KEYLESS))).toContain("needs 'dest-key-header'");
+    expect(stored('dest-key-header')).toBe('customer');
+  });
+
+  it('is not made for an imported webhook without keys', async () => {
+    expect(await imported(KEYLESS)).toMatchObject({
+      value: [{ outcome: 'created', detail: expect.stringContaining("needs 'dest-key-header'") }],
+    });
+    expect(await define({ ...KEYLESS, 'dest-timeout': 5 })).toMatchObject({ ok: true });
+    expect(await secret(false, 'https://a.example')).toMatch(/invalid.*has no secret/);
+    expect(stored()).toBeUndefined();
+  });
+
+  it('is another one for each address of a webhook that was exported without keys, also after a change', async () => {
+    await imported(EXPORTED);
+    expect(await define({ ...KEYLESS, 'dest-timeout': 5 })).toMatchObject({ ok: true });
+    expect(stored()).toEqual(EXPORTED['dest-secret']);
     const secrets = [await secret(false, 'https://a.example/1'), await secret(false, 'https://a.example/2')];
     expect(new Set([...secrets, (stored() as string[])[0]]).size).toBe(3);
     expect(await secret(false, 'https://A.example:443/1')).toBe(secrets[0]);

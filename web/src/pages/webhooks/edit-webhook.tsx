@@ -124,7 +124,7 @@ function Fields({ vhost, draft, stored, onChange }: FieldsProps) {
           <TextField
             label="Header with the key"
             {...field('keyHeader')}
-            hint="Each customer's key gives it its own secret. Without keys, secrets follow from the URLs."
+            hint="Each customer's key gives it its own secret. A new webhook needs this header."
           />
         </div>
       )}
