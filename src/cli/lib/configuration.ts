@@ -1,6 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { parse } from 'yaml';
 import { type Failure, failed, succeeded } from '../../lib/result.ts';
 import { type ConfText, filesLike, readConf } from '../../node/config/conf-files.ts';
@@ -246,8 +246,9 @@ function namedFiles({
   RABBITMQ_CONFIG_FILES: more = '',
 }: Environment): readonly string[] {
   const first = one === '' ? [] : [[one, `${one}.conf`].find(existsSync) ?? one];
-  const pattern = existsSync(more) && statSync(more).isDirectory() ? join(more, '*.conf') : more;
-  return [...first, ...(more === '' ? [] : filesLike(resolve(pattern)))];
+  if (more === '') return first;
+  const isDirectory = existsSync(more) && statSync(more).isDirectory();
+  return [...first, ...(isDirectory ? filesLike(more, '*.conf') : filesLike('.', more))];
 }
 
 /** Names the line of `rabbitmq.conf` from which the first setting in an error text comes, and how the file can set the others. */

@@ -1,5 +1,5 @@
-import { readdirSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
+import { globSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { type ConfLine, type ParseOptions, parseConf, WrongLine } from './conf-lines.ts';
 import type { Environment } from './environment.ts';
 import { readTextFile, WrongInput } from './text-input.ts';
@@ -35,7 +35,7 @@ export function readConf(
         found.set(key, withContent(line, path));
       } else if (depth === DEPTH_MAX) throw new WrongInput(`${line.place} includes files in a cycle`);
       else
-        for (const other of filesLike(resolve(dirname(path), line.include)))
+        for (const other of filesLike(dirname(path), line.include))
           add({ ...readText(other, line.place), isMounted }, depth + 1);
     }
   };
@@ -50,26 +50,11 @@ function readText(path: string, place: string): ConfText {
   return { path, text: input.value };
 }
 
-/** Returns the files that match a path with `*` in it, in the order of their names. There may be none. */
-export function filesLike(pattern: string): string[] {
-  const [folder, last] = [dirname(pattern), basename(pattern)];
-  const folders = folder.includes('*') ? filesLike(folder) : [folder];
-  const like = new RegExp(`^${last.split('*').map(escaped).join('[^/]*')}$`);
-  return folders.flatMap(one => {
-    const names = namesIn(one).filter(name => like.test(name) && (last.startsWith('.') || !name.startsWith('.')));
-    return names.sort().map(name => join(one, name));
-  });
-}
-
-const escaped = (text: string): string => text.replace(/[\\^$.+?()[\]{}|]/g, String.raw`\$&`);
-
-function namesIn(folder: string): string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    return [];
-  }
-}
+/** Returns the files that match a glob pattern, in the order of their paths. There may be none. The name of `directory` is no pattern. */
+export const filesLike = (directory: string, pattern: string): string[] =>
+  globSync(pattern, { cwd: directory, followSymlinks: true })
+    .map(path => resolve(directory, path))
+    .sort();
 
 function withContent(line: ConfLine, path: string): ConfLine {
   const named = CONTENT.exec(line.value)?.[1]?.trim();

@@ -1,8 +1,8 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { readConf } from '../../../../src/node/config/conf-files.ts';
+import { filesLike, readConf } from '../../../../src/node/config/conf-files.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'warren-conf-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -63,4 +63,20 @@ describe('files that include others', () => {
     expect(read('include wrong.conf')).toMatch(/^line 1 of .*\/wrong\.conf is not of the form KEY = VALUE$/);
     expect(read('include circle.conf')).toMatch(/circle\.conf includes files in a cycle$/);
   });
+});
+
+it('finds the files of a ConfigMap, which are links, in a directory whose name looks like a pattern', () => {
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'warren-[1]-{a,b}-'));
+  const { path } = temporary;
+  mkdirSync(join(path, 'mounted/..data'), { recursive: true });
+  symlinkSync('mounted', join(path, 'conf.d'));
+  for (const name of ['20.conf', '10.conf', '.hidden.conf', '30.conf.bak']) {
+    writeFileSync(join(path, 'mounted/..data', name), '');
+    symlinkSync(`..data/${name}`, join(path, 'mounted', name));
+  }
+  const found = (pattern: string): string[] => filesLike(path, pattern).map(file => relative(path, file));
+  for (const pattern of ['conf.d/*.conf', 'conf.*/*.conf'])
+    expect(found(pattern)).toEqual(['conf.d/10.conf', 'conf.d/20.conf']);
+  expect(found('conf.d/10.conf')).toEqual(['conf.d/10.conf']);
+  expect(found('missing/*.conf')).toEqual([]);
 });
