@@ -18,7 +18,7 @@ export async function setAgain(
   const stop = (release: string) => () =>
     management.orderQueue(vhost, name, order('shareRelease', { release, hasAll: false }));
   const changes = [
-    // Warren 0.3.0 has accepted any string as a release.
+    // An old backup can have any string as a release.
     ...(hasCanary ? stoppedReleases.filter(isRelease).map(stop) : []),
     paused ? () => management.orderQueue(vhost, name, order('pause', true)) : undefined,
     rate === undefined ? undefined : () => management.orderQueue(vhost, name, order('rate', rate)),

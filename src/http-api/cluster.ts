@@ -222,12 +222,12 @@ export type RecoveredShard = {
   readonly absent: readonly string[];
   readonly damaged: readonly string[];
   readonly queues: readonly NameInVhost[];
-  readonly movedQueues?: readonly NameInVhost[];
-  readonly dependents?: readonly (NameInVhost & {
+  readonly movedQueues: readonly NameInVhost[];
+  readonly dependents: readonly (NameInVhost & {
     readonly kind: 'delayed-exchange' | 'exchange' | 'dead-letter-source' | 'shared-limit' | 'shovel' | 'schedule';
   })[];
-  readonly hasAuditTrail?: boolean;
-  readonly standbys?: readonly string[];
+  readonly hasAuditTrail: boolean;
+  readonly standbys: readonly string[];
 };
 
 /** A problem that an operator should look at. */

@@ -11,7 +11,7 @@ export const PUBLISH_NUMBER = 'x-warren-publish';
 
 const NUMBER_MAX = 2 ** 48 - 1;
 
-/** The `Way` of the message follows the three numbers of its sequence. Releases before 0.8.0 ignore it. */
+/** The `Way` of the message follows the three numbers of its sequence. */
 export function withPublishNumber(properties: Uint8Array, producerSequence: ProducerSequence, way = 0): Uint8Array {
   const known = decodeProperties(properties) ?? {};
   const numbers = [producerSequence.publisher[0], producerSequence.number, producerSequence.settledTo, way];

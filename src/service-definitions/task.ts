@@ -33,7 +33,7 @@ export interface TaskEnd {
   readonly cancelled?: number | undefined;
   /** Warnings for operators, one sentence each. */
   readonly remarks: readonly string[];
-  /** Sentences about messages that the filter names only perhaps. Unlike remarks, they fail no command. Missing in 0.8.0. */
+  /** Sentences about messages that the filter names only perhaps. Unlike remarks, they fail no command. The tasks that release 0.8.0 has stored lack them. */
   readonly notes?: readonly string[];
   readonly state: 'done' | 'stopped' | 'failed';
   readonly reason?: string | undefined;

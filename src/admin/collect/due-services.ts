@@ -87,8 +87,7 @@ export class DueServices {
         yield { kind: 'schedule', vhost, name, done: row.failingSinceMs, reason: row.trouble, triedMs: STALLED_MS };
         continue;
       }
-      // Nodes of 0.4.0 do not say which runs they have skipped.
-      const skippedMs = next.skipsMissed && row !== undefined ? (row.throughMs ?? nowMs) : 0;
+      const skippedMs = next.skipsMissed && row !== undefined ? row.throughMs : 0;
       const storedMs = progressOf(parameters, vhost, progressIn(agreement));
       const afterMs = Math.max(agreement.atMs, storedMs, row?.lastMs ?? 0, skippedMs);
       if (afterMs < next.afterMs || afterMs >= next.dueMs) {
@@ -119,8 +118,8 @@ export class DueServices {
       else if (table === undefined) {
         const source = this.#localSource(shovel);
         if (source !== undefined) idle.push([work, source]);
-        // Only its reader sees the rows of a table, so it must count them regularly. Nodes of 0.4.0 do not say when they did.
-      } else if (outbox === undefined || outbox.countedMs !== undefined) yield { ...work, done: outbox?.countedMs };
+        // Only its reader sees the rows of a table, so it must count them regularly.
+      } else yield { ...work, done: outbox?.countedMs };
     }
     const rowOf = await management.queueRows(idle.map(([, source]) => source));
     for (const [work, source] of idle) {
@@ -183,10 +182,8 @@ export class DueServices {
     const rows = tasks.length === 0 ? [] : await this.#deps.questions.running('jobs');
     for (const { vhost, id } of tasks) {
       const row = rows.find(one => one.id === id && one.vhost === vhost);
-      // A search may find nothing for a long time. Nodes of 0.4.0 do not count its steps.
-      const steps = row?.state === 'blocked' ? 0 : row?.steps;
-      if (row?.state === 'running' && steps === undefined) continue;
-      const done = row && (row.done ?? 0) + (steps ?? 0);
+      // A search may find nothing for a long time, so its steps count, too.
+      const done = row && (row.done ?? 0) + (row.state === 'blocked' ? 0 : row.steps);
       yield { kind: 'task', vhost, name: id, done, reason: row ? row.reason : UNREPORTED };
     }
   }

@@ -95,7 +95,7 @@ export class PastFinder {
     const job = digestOf(id);
     const past = wholeId === id ? statuses.of(job, offset) : statuses.ofRetry(job, digestOf(wholeId), offset);
     if (past === undefined || !isRetried(past.status)) return past;
-    // The retry may be lost, or in another queue. Release 0.5.0 has tracked it under its whole id.
+    // The retry may be lost, or in another queue. An old stored state tracks it under its whole id.
     const hasArrived = [job, digestOf(nextRetryIdOf(wholeId))].some(one => (statuses.offsetOf(one) ?? -1) > offset);
     return { ...past, isRepeated: hasArrived };
   }

@@ -221,7 +221,7 @@ function queueJson(
   defaults: TypeDefaults,
 ): string {
   const place = isWhole ? { vhost } : {};
-  // Quorum queues that were declared before 0.3.0 have no priorities, and their arguments do not show it.
+  // A stored quorum queue can be older than their priorities, and its arguments do not show that it has none.
   const order = hasQuorumPriorities(queue.arguments) && !queue.hasPriorities ? { quorum_priorities: false } : {};
   // The queue may be older than the default type of its vhost, which an import would give it.
   const isOlder = !queue.arguments.has(QUEUE_TYPE) && usualQueueType(defaults, vhost) === 'quorum';

@@ -324,7 +324,7 @@ const LOST_LISTED_MAX = 20;
 function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Generator<Problem> {
   // The recovery of a single shard needs group 0.
   if (lostMajority !== undefined) return;
-  for (const { shard, queues, dependents = [], hasAuditTrail, standbys = [] } of lostShards) {
+  for (const { shard, queues, dependents, hasAuditTrail, standbys } of lostShards) {
     const remedy = {
       next: 'start the nodes that hold it; if their data is lost, see what a recovery of the shard would cost',
       command: `warren cluster recover --shard ${shard}`,

@@ -75,7 +75,7 @@ export class JobOverview {
     const [own, dead] = await Promise.all([markOf(queue), letters && markOf(letters)]);
     if (!own.ok) return own;
     if (dead?.ok === false) return dead;
-    const { ready: waiting, delayed = 0, unacked: running = 0, isPaused: paused } = own.value;
+    const { ready: waiting, delayed, unacked: running, isPaused: paused } = own.value;
     const { ready = 0, delayed: later = 0, unacked = 0 } = dead?.value ?? {};
     return succeeded({ waiting, delayed, running, failed: ready + later + unacked, paused });
   }

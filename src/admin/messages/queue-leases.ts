@@ -9,14 +9,14 @@ export async function queueLeases(
   deps: AskingDependencies,
   queue: QueueRecord,
   id: number | undefined,
-): Promise<Result<Required<LeaseRow>[]>> {
+): Promise<Result<LeaseRow[]>> {
   const rows: LeaseRow[] = [];
   let total = 0;
   for (const place of placesOf(queue)) {
     const answer = await leaderAnswer(deps, 'leases', { ...place, isPart: true }, { id });
     if (!answer.ok) return answer;
     rows.push(...answer.value);
-    total += answer.value[0]?.total ?? answer.value.length;
+    total += answer.value[0]?.total ?? 0;
   }
   return succeeded(rows.map(row => ({ ...row, total })));
 }

@@ -17,11 +17,11 @@ export interface FailureGroup extends FailureKind {
   readonly lastMs: number | undefined;
   /** Whether the messages are still in the queue in which they failed, and will be delivered again. */
   readonly isRetried: boolean;
-  /** The commonest reasons as consumers gave them, if they differ from `reason`. Missing in 0.8.0. */
+  /** The commonest reasons as consumers gave them, if they differ from `reason`. */
   readonly exact?: readonly (readonly [reason: string, messages: number])[] | undefined;
   /**
    * Set only in the catch-all group, which collects the remaining messages once there are `GROUPS_MAX` groups. It counts them by queue.
-   * An entry's `reason` is one of `NOT_FAILED`, or else empty. Release 1.0.0 does not send this field.
+   * An entry's `reason` is one of `NOT_FAILED`, or else empty.
    */
   readonly others?: readonly (FailureKind & { readonly messages: number })[] | undefined;
 }

@@ -8,6 +8,6 @@ export interface LeaseRow {
   readonly isReleased: boolean;
   /** The time until the messages return, unless the lease is renewed. */
   readonly leftMs: number;
-  /** The number of leases in the whole list, of which this row may be in a part. Undefined from a node of 0.8.0. */
-  readonly total?: number;
+  /** The number of leases in the whole list, of which this row may be in a part. */
+  readonly total: number;
 }

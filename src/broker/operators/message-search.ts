@@ -84,7 +84,7 @@ export interface MessageSearch {
    * Releases without this feature find fewer messages, but no others.
    */
   readonly match?: 'part' | undefined;
-  /** For a search in a history: if a job has several messages within these offset ranges, only one matches. Release 1.0.0 ignores it. */
+  /** For a search in a history: if a job has several messages within these offset ranges, only one matches. */
   readonly onceIn?: readonly StreamRange[] | undefined;
   /** Messages other than Celery's polls of chords. */
   readonly withoutPolls?: boolean | undefined;
@@ -94,7 +94,7 @@ export interface MessageSearch {
   readonly statesAtMs?: number | undefined;
   /** Whether to leave out messages whose match is uncertain (see `Doubt`). Deletions set it. By default, such messages match. */
   readonly isCertain?: boolean | undefined;
-  /** The bytes of the properties contain one of these strings. It is fast, because it needs no decoding. Release 0.5.0 ignores it. */
+  /** The bytes of the properties contain one of these strings. It is fast, because it needs no decoding. */
   readonly inProperties?: readonly string[] | undefined;
 }
 

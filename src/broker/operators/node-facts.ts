@@ -1,4 +1,3 @@
-import { recordBytesOf } from '../../queue/views/memory-view.ts';
 import type { LoginCounts } from '../service/login-attempts.ts';
 import type { ClientCounts } from '../session/listing/client-listing.ts';
 import type { NodeStop } from '../session/listing/node-stop.ts';
@@ -62,7 +61,7 @@ export interface Trends {
   readonly diskFreePerHour: number | undefined;
   /** The change of heap and buffers. */
   readonly memoryPerHour: number | undefined;
-  /** The change of heap and buffers without the records of jobs, which never block publishers. Missing in 0.6.0. */
+  /** The change of heap and buffers without the records of jobs, which never block publishers. */
   readonly neededPerHour?: number | undefined;
 }
 
@@ -88,8 +87,7 @@ export interface NodeFacts {
   readonly residentBytes: number | undefined;
   /** Publishes are held while heap and buffers are above this limit. */
   readonly memoryBytesMax: number;
-  /** Missing in 0.6.0. */
-  readonly memory?: NodeMemory;
+  readonly memory: NodeMemory;
   readonly diskFreeBytes: number;
   /** Publishes are held while less is free. */
   readonly diskFreeBytesMin: number;
@@ -97,15 +95,15 @@ export interface NodeFacts {
   readonly filesOpen: number;
   readonly filesMax: number;
   readonly connectionsMax: number;
-  /** The limit at which the node has refused clients within the last minute. Missing in 0.5.0. */
+  /** The limit at which the node has refused clients within the last minute. */
   readonly reachedLimit?: string | undefined;
   readonly clients: ClientCounts;
   /** The name of the machine up to the first dot. */
   readonly hostName: string;
   /** The machine of a pod in Kubernetes, unless all pods may share one. */
   readonly machine?: string | undefined;
-  /** Whether the node runs in Kubernetes. Missing in 0.7.0. */
-  readonly isPod?: boolean;
+  /** Whether the node runs in Kubernetes. */
+  readonly isPod: boolean;
   readonly dataDir: string;
   readonly listeners: readonly ListenerFacts[];
   /** The expiry of the certificate or of one of its issuers, in milliseconds since 1970. Missing without one. */
@@ -114,8 +112,7 @@ export interface NodeFacts {
   readonly totals: NodeTotals;
   readonly trends: Trends;
   readonly logins: LoginFacts;
-  /** Missing before 0.6.0. */
-  readonly configurationProblems?: readonly ConfigurationProblem[];
+  readonly configurationProblems: readonly ConfigurationProblem[];
   /** Absent unless the node is stopping. */
   readonly stop?: NodeStop | undefined;
   /** Absent if the node reports no spans. */
@@ -132,9 +129,8 @@ export function alarmsIn({
   memory,
   trends,
 }: NodeFacts): { readonly disk: number | undefined; readonly memory: number | undefined } {
-  const { diskFreePerHour, memoryPerHour = 0, neededPerHour = memoryPerHour } = trends;
-  const neededBytes =
-    heapBytes + bufferBytes - (memory === undefined ? 0 : (memory.spareBytes ?? recordBytesOf(memory.use)));
+  const { diskFreePerHour, neededPerHour = 0 } = trends;
+  const neededBytes = heapBytes + bufferBytes - memory.spareBytes;
   return {
     disk: msUntilExhausted(diskFreeBytes - diskFreeBytesMin, diskFreePerHour),
     memory: msUntilExhausted(memoryBytesMax - neededBytes, -neededPerHour),

@@ -17,11 +17,11 @@ const MIB = 1024 * 1024;
 /** The memory of one node that its queues take. */
 export interface NodeMemory {
   readonly use: MemoryUse;
-  /** The size up to which records grow, and the part of them that does not count towards the watermark. Missing in 0.7.0. */
-  readonly recordBytesMax?: number;
-  readonly spareBytes?: number;
-  /** The size of the records that this node has memory for. Missing before 1.0.0. */
-  readonly recordBudget?: number;
+  /** The size up to which records grow, and the part of them that does not count towards the watermark. */
+  readonly recordBytesMax: number;
+  readonly spareBytes: number;
+  /** The size of the records that this node has memory for. */
+  readonly recordBudget: number;
   /** The largest first. The partitions of a queue count together. */
   readonly largest: readonly { readonly vhost: string; readonly name: string; readonly use: MemoryUse }[];
 }
@@ -37,7 +37,7 @@ export const MEMORY_WORDS: Readonly<Record<MemoryKind, string>> = {
 
 const nothing = () => ({ messages: 0, streams: 0, histories: 0, states: 0, results: 0, ids: 0 });
 
-export function nodeMemoryOf(queues: Iterable<QueueMemory>): NodeMemory {
+export function nodeMemoryOf(queues: Iterable<QueueMemory>): Pick<NodeMemory, 'use' | 'largest'> {
   const use = nothing();
   const byName = new Map<string, { vhost: string; name: string; use: typeof use }>();
   for (const queue of queues) {
@@ -65,7 +65,7 @@ export const largeKinds = (use: MemoryUse): MemoryKind[] =>
 const ABOVE_BUDGET = 1.1;
 
 /** Says what a node must do that has found more records than it has memory for. Undefined if its records fit. */
-export function surplusOfRecords({ use, recordBudget = Number.POSITIVE_INFINITY }: NodeMemory) {
+export function surplusOfRecords({ use, recordBudget }: NodeMemory) {
   const bytes = recordBytesOf(use);
   if (bytes <= recordBudget * ABOVE_BUDGET) return undefined;
   return {

@@ -7,10 +7,10 @@ export interface QueueMark {
   /** The last entry in the log of the queue's home. Later messages have a higher one. */
   readonly entry: number;
   readonly ready: number;
-  /** The number of delayed messages. A leader of release 1.0.0 does not send it. */
-  readonly delayed?: number;
-  /** The number of unacknowledged messages. A leader of release 1.0.0 does not send it. */
-  readonly unacked?: number;
+  /** The number of delayed messages. */
+  readonly delayed: number;
+  /** The number of unacknowledged messages. */
+  readonly unacked: number;
   /** Whether the queue is paused. */
   readonly isPaused: boolean;
   /** The number of messages that operators have moved to other queues since the declaration. */
@@ -35,7 +35,7 @@ export interface LeftPartition {
 /** Adds up the marks of the partitions of a queue with `x-parts` (R34). All consumers are in all partitions. */
 export function markOfPartitions(parts: readonly QueueMark[]): QueueMark {
   const sumOf = (name: 'ready' | 'delayed' | 'unacked' | 'moved' | 'purged'): number =>
-    parts.reduce((sum, partition) => sum + (partition[name] ?? 0), 0);
+    parts.reduce((sum, partition) => sum + partition[name], 0);
   const sums = {
     ready: sumOf('ready'),
     delayed: sumOf('delayed'),

@@ -14,7 +14,7 @@ export interface QueueRates extends Omit<QueueTraffic, 'timed' | 'workedMs'> {
 export interface QueueNumbers extends QueueCounts, Partial<QueueTraffic>, Partial<QueueEndings> {
   /** See `QueueRateSampler.consumerCapacity`. */
   readonly capacity: number;
-  /** See `runnableJobs`. Missing from nodes of 0.6.0. */
+  /** See `runnableJobs`. */
   readonly runnable?: number | undefined;
   /** See `QueueBrowser.waitingSinceMs`. */
   readonly waitingSinceMs: number | undefined;

@@ -90,7 +90,7 @@ export interface PageRequest {
   readonly bytesMax: number;
   /** Whether to include notes. Releases without this feature include none. */
   readonly areNoted?: boolean;
-  /** Whether the stack traces of the failures are read, too. A leader of release 1.0.0 ignores it. */
+  /** Whether the stack traces of the failures are read, too. */
   readonly withStackTraces?: boolean;
 }
 
@@ -102,7 +102,7 @@ export interface SearchRequest extends Omit<PageRequest, 'skip' | 'countMax'> {
   readonly through?: number | undefined;
   /** Only messages that have returned to the queue. Releases without this feature include all. */
   readonly areReturned?: boolean | undefined;
-  /** Only the messages at these positions. Release 1.0.0 ignores it. */
+  /** Only the messages at these positions. */
   readonly places?: readonly MessagePosition[] | undefined;
   /** Only messages in this state. */
   readonly state?: QueuedState | undefined;
@@ -112,9 +112,9 @@ export interface SearchRequest extends Omit<PageRequest, 'skip' | 'countMax'> {
   readonly end?: number;
   /**
    * All matches belong to the job with this id, so the leader uses its index of jobs. The search ends after `lookedMax` messages, which
-   * bounds that index. Release 0.7.0 ignores it.
+   * bounds that index.
    */
   readonly job?: { readonly id: string; readonly lookedMax: number };
-  /** The search begins at the message that the queue tracks under this id, if it has one. Release 0.7.0 ignores it. */
+  /** The search begins at the message that the queue tracks under this id, if it has one. */
   readonly fromId?: string | undefined;
 }

@@ -4,8 +4,8 @@ export interface ScheduleRow {
   readonly name: string;
   /** The due time of the last run, in milliseconds since 1970. */
   readonly lastMs: number | undefined;
-  /** All runs up to this time are published or skipped. Missing in 0.4.0. */
-  readonly throughMs?: number;
+  /** All runs up to this time are published or skipped. */
+  readonly throughMs: number;
   /** Why the last run was not published. */
   readonly trouble: string | undefined;
   /** The time since which all attempts to publish a run have failed. */

@@ -22,11 +22,10 @@ export type Dependent = Named & { readonly kind: keyof typeof DEPENDENTS };
 export interface LostShard {
   readonly shard: number;
   readonly queues: readonly Named[];
-  /** Missing in 0.5.0, like the next two. */
-  readonly dependents?: readonly Dependent[];
-  readonly hasAuditTrail?: boolean;
+  readonly dependents: readonly Dependent[];
+  readonly hasAuditTrail: boolean;
   /** All standbys, because a recovery point needs the leaders of all shards (R35). */
-  readonly standbys?: readonly string[];
+  readonly standbys: readonly string[];
 }
 
 /** How a shard that has lost its majority continues. */
@@ -39,6 +38,6 @@ export interface ShardRecovery extends LostShard {
   readonly absent: readonly string[];
   /** Running nodes with a damaged replica. */
   readonly damaged: readonly string[];
-  /** Queues with a move into or out of the shard that the survivor may lack. Missing in 0.5.0. */
-  readonly movedQueues?: readonly Named[];
+  /** Queues with a move into or out of the shard that the survivor may lack. */
+  readonly movedQueues: readonly Named[];
 }

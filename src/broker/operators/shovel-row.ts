@@ -6,7 +6,7 @@ export interface OutboxCounts {
   readonly aside: number;
   /** The time of the oldest waiting row, in milliseconds since 1970. */
   readonly oldestMs: number | undefined;
-  /** The time of the count, in milliseconds since 1970. Missing in 0.4.0. */
+  /** The time of the count, in milliseconds since 1970. The shovel adds it to the counts of its source. */
   readonly countedMs?: number;
 }
 
@@ -78,9 +78,9 @@ export interface ShovelRow {
   readonly forwarded: number;
   /** The number of messages that are being transferred. */
   readonly pending: number;
-  /** The part of `forwarded` that was unroutable, and was dropped. Missing in 0.4.0. */
+  /** The part of `forwarded` that was unroutable, and was dropped. Only a shovel to an exchange or a queue counts it. */
   readonly dropped?: number;
-  /** The first routing keys of the unroutable messages that the shovel holds, and the number of all such keys. Missing in 0.4.0. */
+  /** The first routing keys of the unroutable messages that the shovel holds, and the number of all such keys. */
   readonly unroutable?: { readonly keys: readonly string[]; readonly keyCount: number } | undefined;
   /** The table that is the source. Undefined if the source is a queue or an exchange. */
   readonly table?: string | undefined;

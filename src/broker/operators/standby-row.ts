@@ -19,8 +19,8 @@ export interface StandbyRow {
   readonly failedMoments: number;
   /** Why the cluster finds no recovery point; undefined unless that has lasted for a while. */
   readonly momentTrouble?: string | undefined;
-  /** Whether a switchover to it waits for consumers. Missing in 0.4.0. */
-  readonly isPrepared?: boolean;
+  /** Whether a switchover to it waits for consumers. */
+  readonly isPrepared: boolean;
   /** Whether the cluster is handed over to it, and serves no clients. */
   readonly isHandedOver: boolean;
   /** Whether it has given up recovery points that are younger than `delayMs`. */

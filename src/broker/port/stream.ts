@@ -77,8 +77,8 @@ export interface StreamConsumerRow {
   /** The number of messages that the client was sent, and the offset of the last one; before that, the offset at which it begins. */
   readonly consumed: number;
   readonly offset: number;
-  /** See `lagOf`. Nodes of 0.6.0 do not report it. */
-  readonly lag?: number;
+  /** See `lagOf`. */
+  readonly lag: number;
 }
 
 /** The publishers and subscriptions of a connection, for operators. */

@@ -39,12 +39,9 @@ export type ReportedTime = ValueOf<typeof reportedTime>;
 const gossip = record({
   /** The node's wall clock time (R28). */
   wallMs: number('f64'),
-  /**
-   * The resources that the node is short of, and whether it is about to stop and gives up its leaderships, which earlier releases ignore.
-   * Release 0.2.0 also sends the flag 8.
-   */
+  /** The resources that the node is short of, and whether it is about to stop and gives up its leaderships. */
   flags: flags('disk', 'memory', 'isLeaving'),
-  /** The times of the shards that the node leads. Earlier releases do not send them. */
+  /** The times of the shards that the node leads. */
   times: rest(reportedTime),
 });
 export type Gossip = ValueOf<typeof gossip>;

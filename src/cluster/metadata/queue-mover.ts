@@ -111,7 +111,7 @@ export class QueueMover {
       if (!isInFormerShard(topology.queueById(known))) this.#lastReports.delete(known);
     const record = topology.queueById(queue);
     const end = (): PartitionEnd => ({ topologyIndex: driver.applied.index, isDeleted: record === undefined });
-    // This node has not applied the move yet, so its record says nothing about this partition. Leaders of earlier releases may not wait for it.
+    // This node has not applied the move yet, so its record says nothing about this partition.
     if (record !== undefined && (record.moves ?? 0) < move) return undefined;
     // Group 0 has ended this partition before, and an earlier leader did not hear the answer. The new shard has heard the last numbers, and may be
     // waiting for this one to take the queue back.

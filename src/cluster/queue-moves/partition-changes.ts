@@ -233,7 +233,7 @@ export class PartitionChanges {
     if (all.some(({ isHolding }) => isHolding)) return 'groups';
     if (all.some(({ hasExclusive }) => hasExclusive)) return 'exclusive';
     // The other partitions would have none.
-    if (all.some(({ hasOwnRate }) => hasOwnRate === true)) return 'rate';
+    if (all.some(({ hasOwnRate }) => hasOwnRate)) return 'rate';
     if (await this.#handover.leavesDelayed(queue, queue.partsChange!.wanted)) return 'delayed';
     const [{ isPaused }] = all as readonly [PartitionState];
     const others = partitions.filter((_, i) => all[i]!.isPaused !== isPaused);

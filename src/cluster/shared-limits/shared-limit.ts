@@ -164,7 +164,7 @@ export class SharedLimit {
     const atMs = Math.ceil(nowMs / COMMAND_MS) * COMMAND_MS;
     if (used > 0) this.#told.set(atMs, (this.#told.get(atMs) ?? 0) + used);
     const dropped = now.given - now.used - now.left - (before.given - before.used - before.left);
-    const returned = (now.returned ?? 0) - (before.returned ?? 0);
+    const returned = now.returned - before.returned;
     this.#pace.nextMs -= ((dropped + returned) * SECOND_MS) / perSecond;
     member.returned += returned;
     this.#uncount(returned);

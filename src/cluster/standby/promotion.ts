@@ -63,7 +63,7 @@ export async function finishPromotion(store: NodeStore): Promise<Result<boolean,
   return done.ok ? succeeded(true) : done;
 }
 
-/** Returns the durable queues that a promotion deletes with their consumers, because the upgrade from 0.4.0 is unfinished. */
+/** Returns the durable queues that a promotion deletes with their consumers, because the stored state has a version before 72. */
 export const queuesAtRisk = ({ version, topology }: MetadataMachine): string[] =>
   (version < VERSIONS.v72 ? topology.queues() : [])
     .filter(({ autoDelete, home }) => autoDelete && home.kind === 'shard')

@@ -134,7 +134,6 @@ export class RecoveryPointFollower implements FollowedGroups {
    * after it. Only a snapshot makes a replica apply entries after the first kept point.
    */
   #followsSnapshots({ ends, heard }: SentRecoveryPoint): boolean {
-    if (heard === undefined) return true;
     const positions = new Map(heard);
     return ends.every(([group]) => {
       const applied = this.#deps.replicas().driver(group)?.raft.applied ?? 0;

@@ -58,12 +58,11 @@ export interface StandbyState {
   readonly moment?: number;
   /** The delay with which it applies entries. */
   readonly behindMs: number;
-  /** Whether it has given up recovery points within that delay. This field and the next ones are missing in 0.4.0. */
+  /** Whether it has given up recovery points within that delay. */
   readonly hasLostPast?: boolean;
   /** The last committed entry of each group on its disk. */
-  readonly positions?: readonly (readonly [GroupId, LogIndex])[];
+  readonly positions: readonly (readonly [GroupId, LogIndex])[];
   readonly alarm?: keyof Shortages | undefined;
-  /** Missing in 0.5.0. */
   readonly problems?: readonly ConfigurationProblem[] | undefined;
 }
 

@@ -14,13 +14,13 @@ export interface RecoveryPoint {
   /** By the median of the cluster's clocks. */
   readonly atMs: number;
   readonly ends: readonly RecoveryPointEnd[];
-  /** Added by the standby that keeps the recovery point: the time of the first one that it ever kept. Missing in 0.4.0. */
+  /** Added by the standby that keeps the recovery point: the time of the first one that it ever kept. The points that release 0.4.0 has stored lack it. */
   readonly firstMs?: number;
 }
 
 export interface SentRecoveryPoint extends RecoveryPoint {
-  /** The positions of the standby that the primary had heard of before it set the recovery point. Missing in 0.5.0. */
-  readonly heard?: readonly (readonly [GroupId, LogIndex])[];
+  /** The positions of the standby that the primary had heard of before it set the recovery point. */
+  readonly heard: readonly (readonly [GroupId, LogIndex])[];
 }
 
 export const encodeRecoveryPoint = (recoveryPoint: RecoveryPoint): Uint8Array =>

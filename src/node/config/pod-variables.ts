@@ -1,4 +1,4 @@
-/** The variables by which the Helm chart describes a pod. Their names lack `WARREN_`, so the chart also works with images of 0.5.0. */
+/** The variables by which the Helm chart describes a pod. They are no settings, so their names lack `WARREN_`. */
 import { existsSync, statSync } from 'node:fs';
 import { attempt } from '../../lib/attempt.ts';
 import { type Environment, environmentName } from './environment.ts';

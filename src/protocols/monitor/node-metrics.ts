@@ -146,7 +146,7 @@ export function nodeMetrics(sources: MonitorSources, queues: number): string {
           .add(1, { template: sources.podTemplate })
           .take(),
     one('warren_resident_memory_bytes', 'Resident memory of the process', facts.residentBytes ?? 0),
-    facts.memory === undefined ? '' : memoryMetrics(facts.memory),
+    memoryMetrics(facts.memory),
     one('warren_journal_bytes', 'Size of the journal', sources.journalBytes()),
     histogramText('warren_journal_sync_seconds', 'Time of a write to the journal with its sync', [[sources.syncs, {}]]),
     one(

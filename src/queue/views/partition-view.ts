@@ -19,8 +19,8 @@ export interface PartitionState {
   readonly isHolding: boolean;
   readonly hasExclusive: boolean;
   readonly isPaused: boolean;
-  /** Whether an operator has set the rate of the partition. Missing from nodes before 0.3.0. */
-  readonly hasOwnRate?: boolean;
+  /** Whether an operator has set the rate of the partition. */
+  readonly hasOwnRate: boolean;
   /** Whether the partition knows repeats apart from other queues of its shard. */
   readonly isApart: boolean;
   /** The numbers of a partition with messages in the past only. */

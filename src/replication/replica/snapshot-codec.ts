@@ -27,7 +27,7 @@ export interface SnapshotRequest {
   readonly again: boolean;
   /** The follower's records at or below its commit index; only in the first request. */
   readonly held: readonly TermRun[];
-  /** The follower has the living bodies of all entries up to this one. Releases before 0.7.0 neither send nor read it. */
+  /** The follower has the living bodies of all entries up to this one. */
   readonly hasThrough?: LogIndex | undefined;
 }
 

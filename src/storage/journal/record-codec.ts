@@ -41,7 +41,7 @@ export const RecordType = {
   note: 11,
 } as const;
 export type RecordType = (typeof RecordType)[keyof typeof RecordType];
-/** The `kind` of a note. Releases before 0.3.0 ignore it. */
+/** The `kind` of a note. */
 export const NoteKind = {
   empty: 0,
   /** A group may have lost all of its records, so that it is unknown. */

@@ -165,7 +165,6 @@ class Case {
         why,
       ).toEqual([]);
     if (kind !== 'delete' || positions !== undefined) return;
-    // The count binds nodes of release 1.0.0, too.
     if (search.text === '') expect([taken, dry.request.count], why).toEqual([[], 0]);
     if ((search.sinceMs ?? search.untilMs) !== undefined && search.jobState === undefined)
       expect(taken.filter(row => row.restsUntilMs !== undefined).map(bodyOf), why).toEqual([]);

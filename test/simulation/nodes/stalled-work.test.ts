@@ -74,7 +74,7 @@ const FREEZES: Record<string, (scene: Scene) => Promise<void>> = {
   [`shovel unclaimed ${NO_PROGRESS}: no node runs it`]: scene => scene.outbox('unclaimed'),
   [`shovel uncounted ${NO_PROGRESS}`]: async scene => {
     await scene.outbox('uncounted');
-    scene.reportOutbox('uncounted', { countedMs: 1 });
+    scene.reportOutbox('uncounted', 1);
   },
   [`the federation link of exchange linked from upstream east ${NO_PROGRESS}`]: async scene => {
     const [name] = await scene.links('linked');
@@ -114,7 +114,7 @@ it('reports each kind of work within two minutes after it has frozen, and not wi
   expect(await watched.stalled()).toEqual(others.sort());
 });
 
-it('reports no work that is slow, waits on purpose, or runs on a node of 0.4.0', async () => {
+it('reports no work that is slow or waits on purpose', async () => {
   const scene = await Scene.begin();
   const { shell, watched } = scene;
   const { reported, management } = watched;
@@ -167,8 +167,8 @@ it('reports no work that is slow, waits on purpose, or runs on a node of 0.4.0',
   await scene.schedule('often', { every: '10s' });
   await scene.schedule('hourly', { every: '1h', missed: 'none' });
   await scene.redrive('parked', 200, 1);
-  await scene.outbox('earlier');
-  scene.reportOutbox('earlier');
+  await scene.outbox('counted');
+  scene.reportOutbox('counted');
   const [name] = await scene.links('linked');
   reported.federation.push({ ...RUNNING, name: name!, uri: '', lastMs: undefined, waiting: 0 });
   // The hourly schedule skips its run.

@@ -106,10 +106,17 @@ export class Scene {
     await this.done(this.watched.management.shovels.set({ vhost: '/', name }, value, ADMINISTRATOR));
   }
 
-  /** Lets the last node report that it runs this outbox, whose table is empty. Nodes of 0.4.0 do not say when they counted. */
-  reportOutbox(name: string, counted: { readonly countedMs?: number } = {}): void {
+  /** Lets the last node report that it runs this outbox, whose table is empty. Without `countedMs`, it has always just counted the rows. */
+  reportOutbox(name: string, countedMs?: number): void {
     const consent = this.client.gateway.parameters.get(shovelConsent.key({ vhost: '/', name }))!.value;
-    this.watched.reported.shovels.push({ ...OUTBOX, name, consent, outbox: { ...EMPTY_TABLE, ...counted } });
+    const { clock } = this.client.node;
+    const outbox = {
+      ...EMPTY_TABLE,
+      get countedMs() {
+        return countedMs ?? clock.wallMs();
+      },
+    };
+    this.watched.reported.shovels.push({ ...OUTBOX, name, consent, outbox });
   }
 
   /** Defines the links of these exchanges, which no simulated node runs. Returns their ids. */

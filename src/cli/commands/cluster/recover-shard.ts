@@ -24,7 +24,7 @@ const source = ({ node, lastEntry }: ShardRecovery): string =>
 const listed = (title: string, objects: ShardRecovery['queues']): string[] =>
   objects.length === 0 ? [] : [title, ...objects.map(({ vhost, name }) => `    ${name} in ${vhost}`)];
 
-const dependentLines = ({ dependents = [], hasAuditTrail, standbys = [] }: ShardRecovery): string[] => [
+const dependentLines = ({ dependents, hasAuditTrail, standbys }: ShardRecovery): string[] => [
   ...(hasAuditTrail ? ['It has the audit trail.'] : []),
   ...(standbys.length > 0
     ? [`It holds up the recovery points of standbys, for all queues: ${standbys.join(', ')}.`]
@@ -37,7 +37,7 @@ const dependentLines = ({ dependents = [], hasAuditTrail, standbys = [] }: Shard
   ),
 ];
 
-const moveLines = ({ movedQueues = [] }: ShardRecovery): string[] =>
+const moveLines = ({ movedQueues }: ShardRecovery): string[] =>
   listed(
     'A move of these queues may be lost. If they then refuse publishes or cannot move, see docs/reference/recovery.md:',
     movedQueues,

@@ -50,7 +50,7 @@ function responseOf(report: ClusterState, found: readonly Problem[], maySeeQueue
     clusterName: cluster.name,
     nodes: nodes.map(({ pid, connections, facts, ...node }) => ({
       ...node,
-      ...(facts?.memory?.recordBytesMax !== undefined && {
+      ...(facts && {
         recordBytes: BigInt(Math.round(recordBytesOf(facts.memory.use))),
         recordBytesMax: BigInt(Math.round(facts.memory.recordBytesMax)),
       }),

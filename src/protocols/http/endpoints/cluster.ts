@@ -217,10 +217,8 @@ function nodeJson(node: MemberState) {
     run_queue: 0,
     ...counterFields(only(totals.numbers, NODE_STATS), totals.rates, samples),
     mem_limit: facts.memoryBytesMax,
-    ...(facts.memory && {
-      mem_by_kind: facts.memory.use,
-      mem_largest_queues: facts.memory.largest.map(({ vhost, name, use }) => ({ vhost, name, ...use })),
-    }),
+    mem_by_kind: facts.memory.use,
+    mem_largest_queues: facts.memory.largest.map(({ vhost, name, use }) => ({ vhost, name, ...use })),
     ...withSamples({ mem_resident: residentBytes ?? null, disk_free: facts.diskFreeBytes }, samples ?? NO_SAMPLES),
     disk_free_limit: facts.diskFreeBytesMin,
     ...forecastJson(facts),

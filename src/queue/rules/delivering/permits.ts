@@ -21,8 +21,7 @@ export interface LimitUse {
   readonly since: number;
   readonly given: number;
   readonly used: number;
-  /** Missing in 0.4.0. */
-  readonly returned?: number;
+  readonly returned: number;
   readonly left: number;
   readonly wish: Wish;
 }

@@ -15,6 +15,6 @@ it('knows whether a user has set a time, and where', () => {
 
 it('advises only a step that is possible', () => {
   const place = placeIn(new Map(), ofJobs(), 'track-max');
-  expect(sizeAdvice({ isSizeOwn: false, place }, 'track-max')).toContain('in its job settings');
-  expect(sizeAdvice({ isSizeOwn: false, isSizeMax: true }, 'track-max')).toContain('several queues');
+  expect(sizeAdvice({ isSizeOwn: false, isSizeMax: false, place }, 'track-max')).toContain('in its job settings');
+  expect(sizeAdvice({ isSizeOwn: false, isSizeMax: true, place }, 'track-max')).toContain('several queues');
 });

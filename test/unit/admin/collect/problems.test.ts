@@ -163,10 +163,15 @@ it('warns of failed messages that were dropped, and notes those above a limit', 
   ]);
 });
 
+const BY_POLICY = { isSizeOwn: false, isSizeMax: false, isTimeDefault: false, place: 'policy' } as const;
+
 it('says how long a queue remembers message ids', async () => {
-  const forgetful = { vhost: '/', queue: 'payments', knownMs: 42_000.48, wantedMs: 300_000, isSizeOwn: false };
+  const forgetful = { vhost: '/', queue: 'payments', knownMs: 42_000.48, wantedMs: 300_000, ...BY_POLICY };
   const found = await told({
-    forgetful: [forgetful, { ...forgetful, queue: 'mails', knownMs: 488.767333984375, isSizeOwn: true }],
+    forgetful: [
+      forgetful,
+      { ...forgetful, queue: 'mails', knownMs: 488.767333984375, isSizeOwn: true, place: 'argument' },
+    ],
   });
   expect(found.map(({ text, next }) => [text, next])).toEqual([
     [
@@ -181,7 +186,7 @@ it('says how long a queue remembers message ids', async () => {
 });
 
 it('says how long a queue keeps job states and results', async () => {
-  const short = { vhost: '/', queue: 'jobs', knownMs: 42_000, wantedMs: 300_000, isSizeOwn: false };
+  const short = { vhost: '/', queue: 'jobs', knownMs: 42_000, wantedMs: 300_000, ...BY_POLICY };
   expect(await told({ shortTracking: [short, short] })).toMatchObject([
     {
       level: 'warning',

@@ -4,7 +4,7 @@ import { QUEUE_NUMBER_NAMES } from '../../../../src/admin/rows/queue-numbers.ts'
 import type { QueueNumbers } from '../../../../src/broker/operators/queue-statistics.ts';
 import { nodeId, queueId } from '../../../../src/lib/ids.ts';
 
-/** As nodes of 0.2.0 write and read it. */
+/** The numbers that have fixed positions between nodes. */
 const ROW = [
   7,
   ...[1, 2, 3, 4, 5],
@@ -51,7 +51,7 @@ const KNOWN = {
 };
 const rates = { published: 21, delivered: 22, got: 23, returned: 24, settled: 25, ready: 26, unacked: 27, resting: 28 };
 
-it('nodes of 0.2.0 and of this release understand each other', () => {
+it('the numbers keep their positions', () => {
   expect(statisticsOf(nodeId(1), ROW as never)).toEqual({ ...KNOWN, withoutRelease: 0, retrying: 0, node: 1, rates });
   const [id, ...told] = statisticsRow(queueId(7), KNOWN as QueueNumbers, rates);
   expect(id).toBe(7);
@@ -61,7 +61,7 @@ it('nodes of 0.2.0 and of this release understand each other', () => {
   }
 });
 
-it('every number arrives, also one that 0.2.0 does not know', () => {
+it('every number arrives, also one without a position', () => {
   const numbers = Object.fromEntries(QUEUE_NUMBER_NAMES.map((name, i) => [name, i + 1])) as unknown as QueueNumbers;
   const row = JSON.parse(JSON.stringify(statisticsRow(queueId(7), numbers, undefined)));
   expect(statisticsOf(nodeId(1), row)).toEqual({ ...numbers, node: 1, rates: undefined });

@@ -13,7 +13,12 @@ it('says what the memory holds, and names the largest queues to users who may se
     { ...EMPTY, name: 'jobs', messages: 2 * MIB },
     { ...EMPTY, name: 'clicks', streams: 250 * MIB },
   ]);
-  const facts = { memory, heapBytes: 40 * MIB, bufferBytes: 270 * MIB, memoryBytesMax: 300 * MIB };
+  const facts = {
+    memory: { ...memory, recordBudget: 100 * MIB },
+    heapBytes: 40 * MIB,
+    bufferBytes: 270 * MIB,
+    memoryBytesMax: 300 * MIB,
+  };
   const problems = [...memoryAlarmOf({ name: 'a', facts } as MemberState)];
   expect(problems.map(({ text }) => text)).toEqual([
     'node a has little memory left: it uses 250 MiB for stream messages, 2 MiB for waiting messages, 58 MiB for connections, buffers and the program',

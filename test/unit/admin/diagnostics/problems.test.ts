@@ -23,6 +23,8 @@ const WELL: ClusterState = {
   fillingDisks: [],
 };
 
+const STEADY = { trends: {}, memory: { spareBytes: 0 } };
+
 const textsOf = (change: Partial<ClusterState>, findings: readonly PlacedFinding[] = []): string[] =>
   problemsOf({ ...WELL, ...change }, findings).map(({ level, text }) => `${level}: ${text}`);
 
@@ -72,7 +74,7 @@ it('names the empty disks of a lost majority, and does not advise to start nodes
 });
 
 it('reports a node that refuses clients as an error', () => {
-  const facts = { reachedLimit: '"connectionsMax" is 50', trends: {} };
+  const facts = { reachedLimit: '"connectionsMax" is 50', ...STEADY };
   const nodes = [{ name: 'n1', zone: '', up: true, facts }] as unknown as ClusterState['nodes'];
   expect(textsOf({ nodes })).toEqual([
     'error: node n1 refuses new clients, because it has too many connections: "connectionsMax" is 50',
@@ -125,7 +127,7 @@ it('names the shards that the loss of a zone would stop, and nodes that are in n
 
 it('warns if all nodes share a machine, but not if they only share a zone', () => {
   const on = (...machines: readonly (string | undefined)[]): string[] => {
-    const nodes = machines.map(machine => ({ name: 'n', up: true, zone: 'eu-1', facts: { machine, trends: {} } }));
+    const nodes = machines.map(machine => ({ name: 'n', up: true, zone: 'eu-1', facts: { machine, ...STEADY } }));
     return textsOf({ nodes: nodes as unknown as ClusterState['nodes'] });
   };
   expect(on('m1', 'm1', 'm1')).toEqual(['warning: all 3 nodes run on machine m1, so its loss would stop the cluster']);
@@ -138,7 +140,7 @@ it('advises moving one of two pods on a machine, and names the recipe for a dead
       name: `warren-${i}`,
       up: zone !== 'dead',
       zone,
-      facts: zone === 'dead' ? undefined : { machine: zone.split('/').at(-1), isPod: true, trends: {} },
+      facts: zone === 'dead' ? undefined : { machine: zone.split('/').at(-1), isPod: true, ...STEADY },
     })) as unknown as ClusterState['nodes'];
     return problemsOf({ ...WELL, nodes, zoneLosses: [{ zone: lost, shards: [1] }] }, [])[0]?.next;
   };
@@ -167,7 +169,7 @@ it('names who tries passwords, and an issuer that does not answer', () => {
     name: 'a',
     up: true,
     zone: '',
-    facts: { logins, trends: {} },
+    facts: { logins, ...STEADY },
   } as unknown as ClusterState['nodes'][number];
   expect(textsOf({ nodes: [node] })).toEqual([
     'warning: node a cannot get the keys of the token issuer: no',
@@ -189,15 +191,15 @@ it('says that spans are lost, or left out', () => {
     name: 'a',
     up: true,
     zone: '',
-    facts: { tracing, trends: {} },
+    facts: { tracing, ...STEADY },
   } as unknown as ClusterState['nodes'][number];
   expect(textsOf({ nodes: [node] })).toEqual([
     'warning: node a cannot report spans to c:4318: no; 7 are lost so far',
     'note: node a reports at most 1000 spans per second, and has left out 9',
   ]);
-  const waiting = { ...node, facts: { trends: {}, tracing: { ...tracing, lost: 0, isLimited: false } } };
+  const waiting = { ...node, facts: { ...STEADY, tracing: { ...tracing, lost: 0, isLimited: false } } };
   expect(textsOf({ nodes: [waiting as never] })).toEqual(['warning: node a cannot report spans to c:4318: no']);
-  const well = { ...node, facts: { trends: {}, tracing: { ...tracing, trouble: undefined, isLimited: false } } };
+  const well = { ...node, facts: { ...STEADY, tracing: { ...tracing, trouble: undefined, isLimited: false } } };
   expect(textsOf({ nodes: [well as never] })).toEqual([]);
 });
 

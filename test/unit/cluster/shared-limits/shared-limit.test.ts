@@ -161,7 +161,7 @@ it('gives nothing without values, and counts what clients have when they come ba
 it('does not wait for a permit that came while its queue had left the limit', () => {
   const limit = new SharedLimit();
   limit.values = { atOnce: 1 };
-  const none = { running: 0, workers: 0, since: 0, given: 0, used: 0, left: 0 };
+  const none = { running: 0, workers: 0, since: 0, given: 0, used: 0, returned: 0, left: 0 };
   const use = { queue: queueId(1), vhost: '/', limit: 'bank', wish: Wish.permit, ...none };
   limit.told('payments', use, 0);
   expect([limit.next(0), limit.next(0)]).toEqual([{ to: 'payments', count: 1 }, undefined]);

@@ -18,7 +18,12 @@ it('logs each alarm when it begins and when it ends', () => {
     (_fields: object, text: string): void => {
       lines.push(`${level} ${text}`);
     };
-  const log = new AlarmLog({ info: add('info'), warn: add('warn'), error: add('error') }, () => nodeMemoryOf([]));
+  const log = new AlarmLog({ info: add('info'), warn: add('warn'), error: add('error') }, () => ({
+    ...nodeMemoryOf([]),
+    recordBytesMax: 1,
+    spareBytes: 0,
+    recordBudget: 1,
+  }));
   log.reconcile({ nodesShortOfSpace: [], isShortOfMemory: false });
   for (let i = 0; i < 2; i++) log.reconcile({ nodesShortOfSpace: [], isShortOfMemory: true });
   for (let i = 0; i < 2; i++) log.reconcile({ nodesShortOfSpace: [2], isShortOfMemory: true });
