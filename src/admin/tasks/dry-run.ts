@@ -63,7 +63,7 @@ export async function dryRunPage(
   const isCut = kind === 'delete' && request.count !== undefined;
   const page = await leaderAnswer(deps, 'found-messages', source, {
     search,
-    places,
+    places: isCut ? places?.slice(0, count) : places,
     from,
     countMax: isCut ? WANTED_MAX : PAGE_MAX,
     bytesMax: 0,
@@ -82,12 +82,10 @@ export async function dryRunPage(
     const way = redriveTarget(deps.gateway, { ...request, vhost: source.vhost }, known, origin);
     return { state, stays: typeof way === 'string' ? way : undefined };
   };
-  // Filter by position here, too, because a leader of release 1.0.0 ignores `places`.
-  const chosen = request.positions && new Set(isCut ? request.positions.slice(0, count) : request.positions);
   const states: { [State in QueuedJobState]?: number } = {};
   const stays: Record<string, number> = {};
   const taken: DryRunPage['taken'][number][] = [];
-  const rows = page.value.rows.filter(({ position }) => chosen?.has(position) ?? true);
+  const { rows } = page.value;
   for (const row of isCut ? rows.slice(0, count) : rows) {
     if (taken.length === count) break;
     const { state, stays: why } = fateOf(row);

@@ -157,7 +157,7 @@ export class SessionQueues {
         const counted = await this.count(partition);
         if (!counted.ok) return 0;
         const seen = await this.home(partition)?.peekCount?.(partition.id);
-        return seen === undefined ? counted.value.messageCount : seen.ready + (seen.delayed ?? 0);
+        return seen === undefined ? counted.value.messageCount : seen.ready + seen.delayed;
       }),
     );
     return counts.reduce((sum, count) => sum + count, 0);

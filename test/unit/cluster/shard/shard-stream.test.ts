@@ -56,7 +56,7 @@ class Node {
       {
         topologyIndex: () => this.topologyIndex,
         leader: () => this.port,
-        count: async () => ({ ready: 0, consumers: 0 }),
+        count: async () => ({ ready: 0, consumers: 0, delayed: 0 }),
         wake: () => {},
         roomMade: () => this.roomsMade++,
         monotonicMs: () => this.nowMs,
@@ -215,7 +215,7 @@ describe('a queue that was counted without a command', () => {
     };
     pass(39_000);
     for (let polls = 0; polls < 30; polls++) {
-      expect(await node.client.count(QUEUE, expiresMs)).toEqual({ ready: 0, consumers: 0 });
+      expect(await node.client.count(QUEUE, expiresMs)).toEqual({ ready: 0, consumers: 0, delayed: 0 });
       settleAll();
       pass(7_000);
     }
