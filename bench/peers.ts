@@ -15,16 +15,16 @@ import { CASES, type Case } from './peers/workloads.ts';
  * comes from `go install github.com/nats-io/nats-server/v2@v2.15.4`, and is on the path or named by `NATS_SERVER`.
  * One broker runs at a time, once in every round. Prints a table of medians.
  *
- *   npm run bench -- peers [--rounds 3 --seconds 10 --peers warren,rabbitmq,nats --only "16 KiB|1,000/s"]
+ *   npm run bench -- peers [--rounds 3 --seconds 10 --peers warren,plain,rabbitmq,nats --only "16 KiB|1,000/s"]
  *
- * The peer `moving` is Warren while each queue moves to another shard every second; `earlier` and `earlier-moving` are the build
+ * The peer `plain` is Warren without encryption between its nodes. The peer `moving` is Warren while each queue moves to another shard every second; `earlier` and `earlier-moving` are the build
  * `EARLIER_PROGRAM`.
  */
 const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '10' },
-    peers: { type: 'string', default: 'warren,rabbitmq,nats' },
+    peers: { type: 'string', default: 'warren,plain,rabbitmq,nats' },
     only: { type: 'string', default: '' },
     /** The file for a chart in SVG. */
     picture: { type: 'string' },
@@ -33,6 +33,7 @@ const { values } = parseArgs({
 const program = process.env.EARLIER_PROGRAM;
 const START: Readonly<Record<string, () => Promise<Peer>>> = {
   warren: () => startWarren(),
+  plain: () => startWarren({ name: 'Warren, plain links', environment: { WARREN_TLS_NODES: 'off' } }),
   moving: () => startWarren({ name: 'Warren, moving', isMoving: true }),
   earlier: () => startWarren({ name: 'earlier build', program }),
   'earlier-moving': () => startWarren({ name: 'earlier build, moving', program, isMoving: true }),

@@ -32,7 +32,12 @@ class BenchNode implements TransportListener {
     this.#received = received;
     this.transport = new GrpcTransport(
       { listenHosts: ['127.0.0.1'], listenPort: 0, secret: 'bench', bounds: BOUNDS },
-      { listener: this, clock: new SystemClock(), random: new SeededRandom(1) },
+      {
+        listener: this,
+        clock: new SystemClock(),
+        random: new SeededRandom(1),
+        security: { mode: 'secret', clusterVersion: () => 1 },
+      },
     );
   }
 

@@ -3,7 +3,7 @@ const inFolder = (folder: string, names: readonly string[]): string[] =>
 
 /** These files take about two seconds or more, also with few random runs. `npm test` leaves them to `npm run test:ci`. */
 export const SLOW_UNITS = [
-  ...inFolder('contract', ['grpc-transport', 'memory-transport', 'secured-transport']),
+  ...inFolder('contract', ['grpc-transport', 'link-encryption', 'memory-transport', 'secured-transport']),
   ...inFolder('property', [
     'bundles',
     'circuit-breaker',

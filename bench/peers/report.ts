@@ -45,7 +45,7 @@ const WIDTH = 760;
 const NAME_WIDTH = 170;
 const BAR = 14;
 const GAP = 14;
-const COLORS = ['#0f766e', '#ea580c', '#2563eb'];
+const COLORS = ['#0f766e', '#ea580c', '#2563eb', '#7c3aed'];
 
 /** Bars of CPU time per message: what a broker costs, whatever the machine is. */
 export function pictureOf(rows: readonly Row[]): string {
@@ -72,7 +72,7 @@ export function pictureOf(rows: readonly Row[]): string {
     y += GAP;
   }
   const legend = peers.map((peer, i) => {
-    const x = NAME_WIDTH + i * 110;
+    const x = NAME_WIDTH + i * 140;
     return `<rect x="${x}" y="12" width="12" height="12" fill="${COLORS[i]}"/>${text(x + 18, 22, peer, 'start')}`;
   });
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${y}" font-family="sans-serif" font-size="12">

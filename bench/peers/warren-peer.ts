@@ -11,10 +11,16 @@ interface Choice {
   readonly program?: string | undefined;
   /** Whether each queue moves to another shard every second. */
   readonly isMoving?: boolean;
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
-export async function startWarren({ name = 'Warren', program, isMoving = false }: Choice = {}): Promise<Peer> {
-  const cluster = await DevCluster.start({ program });
+export async function startWarren({
+  name = 'Warren',
+  program,
+  isMoving = false,
+  environment = {},
+}: Choice = {}): Promise<Peer> {
+  const cluster = await DevCluster.start({ program, environment });
   let isOver = !isMoving;
   const move = async (): Promise<void> => {
     const admin = await cluster.admin();

@@ -36,7 +36,7 @@ export class NodeNetwork {
   readonly #transport: GrpcTransport | undefined;
   readonly #logger: RootLogger;
   readonly #hosts: readonly string[];
-  readonly #isTls: boolean;
+  readonly #tls: Pick<ListenerFacts, 'isTls' | 'hasSharedKey'>;
   /** A copy of a standby has the name and perhaps the secret of the standby, so the nodes of the primary must never meet it. */
   readonly #isCopy: boolean;
   /** The listeners for other nodes, as shown to operators. */
@@ -81,8 +81,7 @@ export class NodeNetwork {
       clock: pulse,
       random: random.fork('links'),
     });
-    const security = linkSecurity(identity, logger, config.tls, ownHost(config));
-    this.#isTls = security !== undefined;
+    this.#tls = { isTls: config.tls.nodes !== 'off', hasSharedKey: config.tls.nodes === 'secret' };
     if (!hasSecret(config)) return;
     this.#transport = new GrpcTransport(
       {
@@ -96,7 +95,7 @@ export class NodeNetwork {
         listener: this.#linkController,
         clock,
         random: random.fork('transport'),
-        security,
+        security: linkSecurity(identity, logger, config.tls, () => this.links.version, ownHost(config)),
       },
     );
   }
@@ -123,7 +122,7 @@ export class NodeNetwork {
     }
     this.listeners = this.#hosts
       .filter(address => !takenAt.includes(address))
-      .map(address => ({ protocol: 'clustering', address, port, isTls: this.#isTls }));
+      .map(address => ({ protocol: 'clustering', address, port, ...this.#tls }));
     return succeeded(port);
   }
 

@@ -14,6 +14,7 @@ import { type TransportHarness, transportContract } from './transport.contract.t
 
 const MEBIBYTE = 1024 * 1024;
 const BOUNDS = { control: MEBIBYTE, log: 64 * MEBIBYTE, clients: 64 * MEBIBYTE };
+const security = { mode: 'secret', clusterVersion: () => 1 } as const;
 
 async function makeHarness(): Promise<TransportHarness> {
   const ports = new Map<string, number>();
@@ -23,7 +24,7 @@ async function makeHarness(): Promise<TransportHarness> {
       ports.set(place, port);
       const transport = new GrpcTransport(
         { listenHosts: ['127.0.0.1'], listenPort: port, secret, bounds: BOUNDS },
-        { listener, clock: new SystemClock(), random: new SeededRandom(port) },
+        { listener, clock: new SystemClock(), random: new SeededRandom(port), security },
       );
       return { transport, address: `127.0.0.1:${port}` };
     },
@@ -48,7 +49,7 @@ it('says which port is in use when it cannot listen', async () => {
   });
   const transport = new GrpcTransport(
     { listenHosts: ['127.0.0.1', '127.0.0.2'], listenPort: port, secret: 'secret', bounds: BOUNDS },
-    { listener, clock: new SystemClock(), random: new SeededRandom(1) },
+    { listener, clock: new SystemClock(), random: new SeededRandom(1), security },
   );
   opened.push(transport);
   expect(await transport.start()).toEqual({
@@ -69,7 +70,7 @@ it('keeps few connections that no node is behind, for a short time, and those of
     const heard = new RecordingListener(() => ({ nodeName, directoryId: nodeName, address, ...known, ...state }));
     const transport = new GrpcTransport(
       { listenHosts: ['127.0.0.1'], listenPort: port, secret: 'secret', bounds: BOUNDS },
-      { listener: heard, clock, random: new SeededRandom(port) },
+      { listener: heard, clock, random: new SeededRandom(port), security },
     );
     opened.push(transport);
     await transport.start();
@@ -115,7 +116,7 @@ describe('a peer whose name has several addresses', () => {
     }));
     const transport = new GrpcTransport(
       { listenHosts: ['127.0.0.1'], listenPort: port, secret: 'secret', bounds: BOUNDS },
-      { listener, clock: new SystemClock(), random: new SeededRandom(1), lookUp: async () => addresses },
+      { listener, clock: new SystemClock(), random: new SeededRandom(1), security, lookUp: async () => addresses },
     );
     opened.push(transport);
     expect(await transport.start()).toMatchObject({ ok: true });

@@ -60,7 +60,7 @@ async function transportAt(
       listener,
       clock,
       random: new SeededRandom(port),
-      security: linkSecurity(identity.value, logger, config, 'localhost'),
+      security: linkSecurity(identity.value, logger, config, () => 1, 'localhost'),
     },
   );
 }
@@ -106,7 +106,7 @@ it.each([
 });
 
 it.each([
-  ['a node without TLS', 'off', {}, /^no TLS with 127\.0\.0\.1:\d+: it does not use TLS$/],
+  ['a node without certificates', 'off', {}, /^no TLS with 127\.0\.0\.1:\d+: it uses no certificate between nodes/],
   ['an ended certificate', 'required', { fromMs: nowMs() - 3 * DAY_MS, days: 1 }, /: its certificate has expired$/],
   [
     'a wrong name',

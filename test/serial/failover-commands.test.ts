@@ -30,6 +30,8 @@ beforeEach(async () => {
   cluster = await ServerCluster.start({
     nodes: 1,
     nodesMax: 2,
+    // A test finds the offer in the bytes of the line.
+    configuration: 'tls: { nodes: off }',
     peerAddress: (name, port) => line.get(name)!.leadTo(port),
   });
   cluster.addNode('standby: true');

@@ -184,12 +184,13 @@ it('refuses an authority that one side does not trust, if the nodes use TLS with
     expect(await withTls(other.tls, nodes)).toMatch(/^refused: .*the new authority has not signed its certificate/);
     expect(await withTls(bundled(other, own), nodes)).toMatch(/^refused: .*it refuses the new certificate/);
   }
-  expect(await withTls(own.tls, 'off')).toMatch(/^refused: .*it has tls.nodes required, not off/);
+  for (const nodes of ['off', 'secret'])
+    expect(await withTls(own.tls, nodes)).toMatch(new RegExp(`^refused: .*it has tls.nodes required, not ${nodes}`));
   await cluster.stop();
 
   cluster = await RunningCluster.start(3, { listen, tls: own.tls });
-  for (const nodes of ['off', 'offered']) expect(await withTls(other.tls, nodes)).toBe('');
-  expect(await withTls(own.tls)).toMatch(/^refused: .*it has tls.nodes off, not required/);
+  for (const nodes of ['off', 'secret', 'offered']) expect(await withTls(other.tls, nodes)).toBe('');
+  expect(await withTls(own.tls)).toMatch(/^refused: .*it has tls.nodes unset, not required/);
 }, 120_000);
 
 it('refuses pods that a LimitRange forbids', async () => {

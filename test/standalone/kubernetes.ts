@@ -239,7 +239,7 @@ async function secure(): Promise<void> {
     await load.during('a bad certificate without the hook', async () => {
       await sh(`${line(' 2').split('\n')[1]} --no-hooks`);
       await until('the first pod to refuse it', async () =>
-        (await sh('kubectl -n warren describe pod warren-2 || true')).includes('set "tls.nodes" to off'),
+        (await sh('kubectl -n warren describe pod warren-2 || true')).includes('set "tls.nodes" to secret'),
       );
     });
     issue(0, 1, 2);

@@ -233,7 +233,7 @@ function* sources(): Generator<Criterion> {
   yield fact('a standby with an authority of its own is refused', standbyWith({}).includes('tls.existingSecret'));
   yield without(
     "a standby with the primary's authority, or with TLS only for clients",
-    ...[{ existingSecret: 'own-tls' }, { nodes: 'off' }, { nodes: OFF }].map(standbyWith),
+    ...[{ existingSecret: 'own-tls' }, { nodes: 'secret' }, { nodes: 'off' }, { nodes: OFF }].map(standbyWith),
   );
 
   const keepsAddresses = (given: object): boolean =>

@@ -76,14 +76,15 @@ stream:
 # TLS ports in addition to the plain ones, and TLS between nodes.
 tls:
   enabled: false
-  # A secret with the keys tls.crt, tls.key and ca.crt; the last has the authorities up to the root, and is optional if `nodes` is off. Default: cert-manager creates and renews the certificates.
-  # For TLS between nodes, the certificate must be for servers and clients, and contain the name of each pod:
+  # A secret with the keys tls.crt, tls.key and ca.crt; the last has the authorities up to the root, and is optional if `nodes` is secret or off. Default: cert-manager creates and renews the certificates.
+  # For use between nodes, the certificate must be for servers and clients, and contain the name of each pod:
   # warren-0.warren-nodes, its full name warren-0.warren-nodes.NAMESPACE.svc.cluster.local, or a wildcard for that.
-  # Otherwise set `nodes` to off.
+  # Otherwise set `nodes` to secret.
   existingSecret: ""
   # Further names of the service for the certificate from cert-manager.
   dnsNames: []
-  # TLS between nodes: off, offered or required. In a running cluster, set "offered" before "required".
+  # Whether the nodes use these certificates among themselves: offered or required. In a running cluster, set "offered" before "required".
+  # With "secret", as without `enabled`, they encrypt with a key from the cluster's secret. With "off", they do not encrypt.
   nodes: offered
 
 service:

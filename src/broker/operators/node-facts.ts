@@ -12,6 +12,8 @@ export interface ListenerFacts {
   readonly address: string;
   readonly port: number;
   readonly isTls: boolean;
+  /** Whether its TLS needs no certificate. */
+  readonly hasSharedKey?: boolean;
 }
 
 /** Totals and rates under the names of RabbitMQ's tools. Rates are per second. */

@@ -1,6 +1,6 @@
 import { failed, succeeded } from '../../lib/result.ts';
 import { PORT_NAMES } from './client-ports.ts';
-import type { Config, ConfigResult } from './config.ts';
+import { type Config, type ConfigResult, hasSecret } from './config.ts';
 import { parseZone } from './zone-option.ts';
 
 /** The maximum number of nodes on one machine. Further ones would use each other's ports. */
@@ -19,6 +19,7 @@ export function configOfInstance(config: Config, instance: number, machine: stri
   const { nodeName: first, listen, peers } = config;
   if (peers.length === 0)
     return failed('"peers" must list the nodes that form the cluster: a machine has several nodes');
+  if (!hasSecret(config)) return failed('"secret" must have at least 16 characters: a machine has several nodes');
   const moved = (port: number): number => (port === 0 ? 0 : port + PORT_STEP * (instance - 1));
   const ports = PORT_NAMES.flatMap(name => {
     const port = listen[`${name}Port`];

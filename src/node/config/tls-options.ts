@@ -29,10 +29,13 @@ export type ClientKeyUsage = (typeof CLIENT_KEY_USAGES)[number];
 export const USER_SOURCES = ['distinguishedName', 'commonName', 'dns', 'email', 'uri'] as const;
 export type UserSource = (typeof USER_SOURCES)[number];
 
-/** Whether nodes use TLS for their links. `offered` uses it with nodes that support it, so that a cluster can change node by node. */
-const NODE_MODES = ['off', 'offered', 'required'] as const;
+/** How nodes encrypt their links; see `link-encryption.ts`. */
+const NODE_MODES = ['off', 'secret', 'offered', 'required'] as const;
 
-/** Without a `certificateFile`, TLS is disabled. */
+export const needsCertificates = (mode: TlsConfig['nodes']): mode is 'offered' | 'required' =>
+  mode === 'offered' || mode === 'required';
+
+/** Without a `certificateFile`, clients have no TLS. */
 export interface TlsConfig extends TlsFiles {
   readonly clientCertificates: ClientAuth;
   /** Whether clients of HTTP and WebSocket are asked for a certificate. Undefined: as `clientCertificates` says. */
@@ -90,7 +93,12 @@ export const TLS_OPTIONS: readonly Option[] = [
     [...USER_SOURCES, 'none'],
     'field of a client certificate that contains the user name; none: clients need a password, too',
   ),
-  choice('tls.nodes', 'off', NODE_MODES, 'TLS between nodes; offered: with nodes that support it'),
+  choice(
+    'tls.nodes',
+    'secret',
+    NODE_MODES,
+    'TLS between nodes; secret: with a key from the secret; offered: with certificates if both nodes use them; required: only with certificates; off: none, if both nodes have off',
+  ),
 ];
 
 export function buildTls(values: ReadonlyMap<string, OptionValue>): TlsConfig {
@@ -125,7 +133,7 @@ export function checkTls({
     return '"tls.certificateFile" and "tls.keyFile" belong together; set both';
   if (certificateFile === '' && authorityFile !== '')
     return '"tls.authorityFile" has no effect without "tls.certificateFile"';
-  if (nodes !== 'off' && authorityFile === '') {
+  if (needsCertificates(nodes) && authorityFile === '') {
     return `"tls.nodes" is ${nodes}; set "tls.authorityFile" to the authority that signs the certificates of nodes`;
   }
   if (clientCertificates === 'required' && authorityFile === '') {

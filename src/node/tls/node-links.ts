@@ -1,23 +1,30 @@
+import { asserted } from '../../lib/assert.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { LinkSecurity } from '../../replication/transport/link-security.ts';
-import type { TlsConfig } from '../config/tls-options.ts';
+import type { LinkSecurity } from '../../replication/transport/link-encryption.ts';
+import type { LinkCertificates } from '../../replication/transport/link-security.ts';
+import { needsCertificates, type TlsConfig } from '../config/tls-options.ts';
 import { TlsAcceptor } from './acceptor.ts';
 import { tlsReason } from './error-reasons.ts';
 import { domainsIn, searchDomains } from './full-names.ts';
 import type { TlsIdentity } from './identity.ts';
 
-/** Returns the TLS settings for links between nodes. Undefined for links without TLS. `ownHost` is the host at which others reach this node. */
+/** Returns the TLS settings for links between nodes. `ownHost` is the host at which others reach this node. */
 export function linkSecurity(
   identity: TlsIdentity | undefined,
   logger: Logger,
-  { nodes }: TlsConfig,
+  { nodes: mode }: Pick<TlsConfig, 'nodes'>,
+  clusterVersion: () => number,
   ownHost = '',
-): LinkSecurity | undefined {
-  if (identity === undefined || nodes === 'off') return undefined;
+): LinkSecurity {
+  if (!needsCertificates(mode)) return { mode, clusterVersion };
+  const certificates = linkCertificates(asserted(identity, 'the mode needs a certificate'), logger, ownHost);
+  return { mode, clusterVersion, certificates };
+}
+
+function linkCertificates(identity: TlsIdentity, logger: Logger, ownHost: string): LinkCertificates {
   const acceptor = new TlsAcceptor({ certificates: 'required', applicationProtocols: ['h2'] }, { identity, logger });
   const searched = searchDomains();
   return {
-    isRequired: nodes === 'required',
     get context() {
       return identity.context;
     },

@@ -5,6 +5,7 @@ import { connect, createServer, type SecureContextOptions, type TLSSocket } from
 import { findHostMismatch } from '../../replication/transport/link-security.ts';
 import { parseAddress } from '../../replication/transport/peer-address.ts';
 import type { Config } from '../config/config.ts';
+import { needsCertificates } from '../config/tls-options.ts';
 import { MISSING_ROOT, tlsReason } from './error-reasons.ts';
 import { domainsIn } from './full-names.ts';
 
@@ -12,11 +13,11 @@ import { domainsIn } from './full-names.ts';
 export const ownHost = ({ nodeName, peers, listen }: Config): string | undefined =>
   parseAddress(peers.find(({ name }) => name === nodeName)?.address ?? listen.clusterAddress)?.host;
 
-/** Returns the host for which peers check this node's certificate. Undefined if it has no peers, never uses TLS with them, or cannot know the host. */
+/** Returns the host for which peers check this node's certificate. Undefined if it has no peers, uses no certificate with them, or cannot know the host. */
 export function checkedHost(config: Config): string | undefined {
   const { nodeName, peers, tls, standby } = config;
   // Nodes with lower names open the links, and those of another site may know a standby by another address.
-  if (tls.nodes === 'off' || peers.every(({ name }) => (standby ? name <= nodeName : name === nodeName)))
+  if (!needsCertificates(tls.nodes) || peers.every(({ name }) => (standby ? name <= nodeName : name === nodeName)))
     return undefined;
   return ownHost(config);
 }
@@ -34,7 +35,7 @@ export async function refusalByPeers(
   return (
     `other nodes would refuse this node, because ${reason}. "tls.certificateFile" ${file} must be valid for ${host} or its full DNS name, ` +
     'for servers and clients, and be signed by "tls.authorityFile", with all intermediate certificates in one of the two files; ' +
-    'if it is meant only for clients, set "tls.nodes" to off'
+    'if it is meant only for clients, set "tls.nodes" to secret'
   );
 }
 

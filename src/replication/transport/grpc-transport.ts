@@ -9,8 +9,9 @@ import type { OpenedLanes } from './dial.ts';
 import { GrpcLink, type LaneBounds } from './grpc-link.ts';
 import { CalledHandshake, type HandshakeOptions } from './handshake.ts';
 import { isCompressed, widenReceiveWindow } from './http2-stream.ts';
+import { LinkEncryption, type LinkSecurity } from './link-encryption.ts';
 import { LinkOffers } from './link-offers.ts';
-import { findHostMismatch, type LinkSecurity, whenTlsIsKnown } from './link-security.ts';
+import { findHostMismatch } from './link-security.ts';
 import { listenEverywhere } from './listen-everywhere.ts';
 import { HANDSHAKE, HANDSHAKE_TIMEOUT_MS, LANE_METHODS, LINK_TOKEN, SERVER_OPTIONS } from './node-service.ts';
 import { type LookUp, PeerAddresses, parseAddress } from './peer-address.ts';
@@ -46,13 +47,15 @@ export interface GrpcTransportDependencies {
   readonly random: Random;
   /** For tests; the system's resolver by default. */
   readonly lookUp?: LookUp;
-  /** Undefined if nodes communicate without TLS. */
-  readonly security?: LinkSecurity | undefined;
+  readonly security: LinkSecurity;
 }
 
 type Call = ServerDuplexStream<Buffer, Buffer>;
 
 const STRANGERS_MAX = 16;
+
+/** Returns the name that grpc-js gives the other side of a connection. */
+const callerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress}:${remotePort}`;
 
 /** Links to other nodes over gRPC; `proto/node.proto` defines the protocol. */
 export class GrpcTransport implements Transport {
@@ -65,11 +68,14 @@ export class GrpcTransport implements Transport {
   readonly #configured = new Map<string, string>();
   readonly #offers: LinkOffers;
   readonly #refusals: Refusals;
-  readonly #security: LinkSecurity | undefined;
+  readonly #security: LinkSecurity;
+  readonly #encryption: LinkEncryption;
   readonly #server = new Server(SERVER_OPTIONS);
   readonly #injector: ConnectionInjector;
   readonly #socketServers = new Map<string, SocketServer>();
   readonly #sockets = new Map<string, Socket>();
+  /** Those of `#sockets` that carry TLS. */
+  readonly #encrypted = new WeakSet<Socket>();
   readonly #strangers: UnauthenticatedPeers;
   readonly #dirty: GrpcLink[] = [];
   #isClosed = false;
@@ -85,6 +91,12 @@ export class GrpcTransport implements Transport {
     this.#offers = new LinkOffers(this.#clock, (peer, lanes) =>
       this.#linked(peer, { streams: lanes, destroy: () => this.#destroySockets(LANES.map(lane => lanes[lane])) }, true),
     );
+    const { secret, secondSecret } = options;
+    this.#encryption = new LinkEncryption(secondSecret ? [secret, secondSecret] : [secret], this.#security, {
+      clock: this.#clock,
+      admitted: (socket, isPlain) => this.#admit(socket, isPlain),
+      refused: (address, reason) => this.#refusals.report(address, reason),
+    });
     this.#connectionDependencies = {
       clock: this.#clock,
       random: dependencies.random,
@@ -95,7 +107,7 @@ export class GrpcTransport implements Transport {
         this.#refusals.report(peer, reason);
         if (!this.#isClosed) this.#listener.turnedAway(peer, reason, isFinal);
       },
-      security: dependencies.security,
+      encryption: this.#encryption,
       notSecure: (peer, reason) => this.#refusals.report(peer, reason),
       unreached: (peer, reason) => this.#isClosed || this.#listener.unreached(peer, reason),
       processGone: nodeName => this.#isClosed || this.#listener.processGone(nodeName),
@@ -168,23 +180,21 @@ export class GrpcTransport implements Transport {
   }
 
   #accept(socket: Socket): void {
-    const key = `${socket.remoteAddress}:${socket.remotePort}`;
+    const key = callerOf(socket);
     this.#sockets.set(key, socket);
     this.#strangers.came(key, socket);
     socket.once('close', () => this.#sockets.delete(key));
-    const security = this.#security;
-    if (security === undefined) {
-      this.#injector.injectConnection(socket);
+    this.#encryption.accept(socket);
+  }
+
+  #admit(socket: Socket, isPlain: boolean): void {
+    const below = this.#sockets.get(callerOf(socket));
+    if (below === undefined) {
+      socket.destroy();
       return;
     }
-    whenTlsIsKnown(socket, isTls => {
-      if (isTls) security.admit(socket, secured => this.#injector.injectConnection(secured));
-      else if (!security.isRequired) this.#injector.injectConnection(socket);
-      else {
-        this.#refusals.report(`${socket.remoteAddress}`, 'it does not use TLS');
-        socket.destroy();
-      }
-    });
+    if (!isPlain) this.#encrypted.add(below);
+    this.#injector.injectConnection(socket);
   }
 
   #destroySockets(calls: readonly Call[]): void {
@@ -224,12 +234,17 @@ export class GrpcTransport implements Transport {
     const options = this.#handshakeOptions();
     const decide = (peer: NodeIdentity): LinkDecision => {
       const misnomer =
-        certificate && findHostMismatch(certificate, parseAddress(peer.address)?.host ?? '', this.#security?.domains);
+        certificate &&
+        findHostMismatch(certificate, parseAddress(peer.address)?.host ?? '', this.#security.certificates?.domains);
       return misnomer === undefined
         ? options.decide(peer)
         : { accept: false, reason: `node '${peer.nodeName}': its ${misnomer}` };
     };
-    const handshake = new CalledHandshake({ ...options, decide }, caller);
+    const socket = this.#sockets.get(caller);
+    const isEncrypted = socket !== undefined && this.#encrypted.has(socket);
+    const handshake = new CalledHandshake({ ...options, decide }, caller, claimed =>
+      isEncrypted ? undefined : this.#encryption.refusalOfPlain(claimed),
+    );
     const linksBefore = new Map([...this.#connections].map(([nodeName, { link }]) => [nodeName, link]));
     const cancel = this.#clock.after(HANDSHAKE_TIMEOUT_MS, () => call.end());
     call.on('cancelled', cancel);

@@ -125,14 +125,19 @@ export class CallerHandshake {
   }
 }
 
+/** Returns a reason to refuse a caller that has proved nothing yet. It then learns only the name of this node. */
+type EarlyRefusal = (claimed: NodeIdentity) => string | undefined;
+
 /** The called side; see `CallerHandshake`. */
 export class CalledHandshake {
   readonly #options: HandshakeOptions;
   readonly #callerAddress: string;
   #hello: Hello | undefined;
   #transcript: Uint8Array | undefined;
+  readonly #earlyRefusal: EarlyRefusal | undefined;
 
-  constructor(options: HandshakeOptions, callerAddress: string) {
+  constructor(options: HandshakeOptions, callerAddress: string, earlyRefusal?: EarlyRefusal) {
+    this.#earlyRefusal = earlyRefusal;
     this.#options = options;
     this.#callerAddress = callerAddress;
   }
@@ -150,7 +155,7 @@ export class CalledHandshake {
     const hello = decodeHello(helloBytes);
     if (hello === undefined) return refuse(undefined, NOT_UNDERSTOOD);
     this.#hello = hello;
-    const misfit = findMismatch(identity, hello, this.#callerAddress);
+    const misfit = this.#earlyRefusal?.(toIdentity(hello)) ?? findMismatch(identity, hello, this.#callerAddress);
     if (misfit !== undefined) return refuse(hello.nodeName, misfit, false, identity.nodeName);
     const ownHello = encodeHello(identity);
     this.#transcript = transcriptOf(helloBytes, ownHello);
@@ -191,7 +196,7 @@ export class CalledHandshake {
 }
 
 const NOT_UNDERSTOOD = 'the handshake was not understood';
-const SECRET_DIFFERS = 'the shared secret differs';
+export const SECRET_DIFFERS = 'the shared secret differs';
 
 /** Explains why two nodes cannot belong to one cluster; undefined if they can. */
 function findMismatch(own: NodeIdentity, peer: Hello, address: string): string | undefined {

@@ -5,10 +5,8 @@ import type { Clock } from '../../lib/clock.ts';
 import { HANDSHAKE_TIMEOUT_MS } from './node-service.ts';
 import type { SocketAddress } from './peer-address.ts';
 
-/** TLS between nodes. Each node has a certificate, and others connect to it at the host in its certificate. */
-export interface LinkSecurity {
-  /** Whether nodes without TLS are refused. Otherwise they are linked without it. */
-  readonly isRequired: boolean;
+/** TLS with certificates between nodes. Each node has one, and others connect to it at the host in its certificate. */
+export interface LinkCertificates {
   /** This node's present certificate and its authority. */
   readonly context: SecureContext;
   /** The domains in which the certificate of a node may have its host. */
@@ -19,21 +17,8 @@ export interface LinkSecurity {
   explain(error: Error): string;
 }
 
-/** The first byte of a TLS connection. Connections without TLS begin with HTTP/2's `PRI`. */
-const HANDSHAKE_RECORD = 0x16;
 /** The errors of a TLS client that connects to a server without TLS. */
 const IS_PLAIN = new Set(['ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_LENGTH_TOO_LONG']);
-
-/** Reads the first byte of a connection, without consuming it. */
-export function whenTlsIsKnown(socket: Socket, known: (isTls: boolean) => void): void {
-  socket.on('error', () => socket.destroy());
-  socket.once('readable', () => {
-    const chunk = socket.read() as Buffer | null;
-    if (chunk === null) return;
-    socket.unshift(chunk);
-    known(chunk[0] === HANDSHAKE_RECORD);
-  });
-}
 
 /** Explains why a node's certificate is not valid for the host at which others reach the node, nor for that host in one of the domains. */
 export function findHostMismatch(
@@ -78,7 +63,11 @@ export type SecureProbe = { readonly found: 'secure' | 'plain' } | { readonly fo
 export function probeSecurely(
   address: SocketAddress,
   host: string,
-  { context, explain, domains }: Pick<LinkSecurity, 'context' | 'explain'> & Partial<Pick<LinkSecurity, 'domains'>>,
+  {
+    context,
+    explain,
+    domains,
+  }: Pick<LinkCertificates, 'context' | 'explain'> & Partial<Pick<LinkCertificates, 'domains'>>,
   clock: Clock,
 ): Promise<SecureProbe> {
   return new Promise(resolve => {

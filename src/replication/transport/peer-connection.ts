@@ -4,9 +4,10 @@ import type { Random } from '../../lib/random.ts';
 import { Dial, type OpenedLanes, probe } from './dial.ts';
 import type { GrpcLink } from './grpc-link.ts';
 import { CallerHandshake, type HandshakeOptions } from './handshake.ts';
-import { type LinkSecurity, PLAIN_CALLS, probeSecurely, secureCalls } from './link-security.ts';
+import type { LinkEncryption } from './link-encryption.ts';
+import { PLAIN_CALLS } from './link-security.ts';
 import { type PeerAddresses, parseAddress, type SocketAddress } from './peer-address.ts';
-import type { NodeIdentity } from './transport.ts';
+import type { LinkDecision, NodeIdentity } from './transport.ts';
 
 /** The first retry comes soon after a break, because a dying process may still have accepted the connection; then the back-off begins. */
 const FIRST_RETRY_MS = 5;
@@ -46,8 +47,7 @@ export interface PeerConnectionDependencies {
   /** Creates the link from open lanes, reports it and starts it. */
   readonly linked: (peer: NodeIdentity, lanes: OpenedLanes) => void;
   readonly refused: (peer: string, reason: string, isFinal: boolean) => void;
-  /** Undefined if nodes communicate without TLS. */
-  readonly security: LinkSecurity | undefined;
+  readonly encryption: LinkEncryption;
   /** Called when the nodes do not agree on TLS. Certificates are renewed, so attempts continue. */
   readonly notSecure: (peer: string, reason: string) => void;
   /** Called with the failed attempts; they continue. */
@@ -163,22 +163,26 @@ export class PeerConnection {
 
   /** `name` is the host in the peer's configured address. */
   async #call({ host, port }: SocketAddress, name: string): Promise<Called | Failure> {
-    const { clock, handshakeOptions, security } = this.#dependencies;
+    const { clock, encryption, handshakeOptions } = this.#dependencies;
     const where = isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
     const answer = await probe(host, port, clock);
     if (answer !== 'listening') return { done: answer, reason: `${where} ${PROBED[answer]}` };
     if (this.#isLinkedOrEnded()) return { done: 'agreed', retryMs: undefined };
-    const found = security && (await probeSecurely({ host, port }, name, security, clock));
+    const way = await encryption.wayTo({ host, port }, name);
     if (this.#isLinkedOrEnded()) return { done: 'agreed', retryMs: undefined };
-    if (found?.found === 'fault') return { done: 'not-secure', reason: `no TLS with ${where}: ${found.reason}` };
-    if (found?.found === 'plain' && security?.isRequired) {
-      return { done: 'not-secure', reason: `no TLS with ${where}: it does not use TLS` };
-    }
+    if (way.done !== 'found') return { done: way.done, reason: `no TLS with ${where}: ${way.reason}` };
 
-    const calls = found?.found === 'secure' ? secureCalls(security!.context, name, security!.domains) : PLAIN_CALLS;
-    const dial = new Dial({ host, port }, calls, clock);
+    const dial = new Dial({ host, port }, way.calls, clock);
     this.#dial = dial;
-    const handshake = new CallerHandshake(handshakeOptions(), this.nodeName, this.#address);
+    const options = handshakeOptions();
+    const decide = (peer: NodeIdentity): LinkDecision => {
+      const decision = options.decide(peer);
+      // A node of another cluster gets no link, but must hear of this one, whatever its release is.
+      if (!decision.accept || decision.isTheirs || way.calls !== PLAIN_CALLS) return decision;
+      const reason = encryption.refusalOfPlain(peer);
+      return reason === undefined ? decision : { accept: false, reason };
+    };
+    const handshake = new CallerHandshake({ ...options, decide }, this.nodeName, this.#address);
     const outcome = await dial.shakeHands(handshake);
     if (this.#isLinkedOrEnded() || outcome.done !== 'agreed' || !outcome.openLanes) {
       dial.end();

@@ -139,7 +139,7 @@ async function startJob({ nodes }: ServerCluster, program: string): Promise<() =
 }
 
 /** Returns what the command prints on standard error: one sentence, or nothing. */
-async function finishUpgrade(cluster: ServerCluster, program: string): Promise<string> {
+export async function finishUpgrade(cluster: ServerCluster, program: string): Promise<string> {
   const given = [program, 'cluster', 'finish-upgrade', '--address', `127.0.0.1:${cluster.node('warren-1').grpc}`];
   try {
     return (await promisify(execFile)(process.execPath, given)).stderr;

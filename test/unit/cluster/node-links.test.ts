@@ -49,6 +49,17 @@ const linkTo = (nodeName: string): PeerLink => ({
   end: () => {},
 });
 
+it('ends the link to an earlier release when it knows that the cluster has a later version', () => {
+  const ended: string[] = [];
+  const { newestVersion: version } = links.identity();
+  const members = [{ id: nodeId(1), name: 'c', directoryId: 'of c', address: 'c:1' }];
+  links = linksOf('c', { clusterId: 'one', members, hasJoined: true, version });
+  for (const [name, newestVersion] of Object.entries({ a: version, b: version - 1 }))
+    links.connected({ ...linkTo(name), peer: { ...linkTo(name).peer, newestVersion }, end: () => ended.push(name) });
+  links.reconcile();
+  expect(ended).toEqual(['b']);
+});
+
 describe('a node whose peers turn it away', () => {
   it('ends when most of them do, with their reasons', () => {
     links.turnedAway('a', 'it belongs to another cluster');

@@ -270,7 +270,7 @@ async function askByHttp(socket, authorization) {
 
 /**
  * Logs in as the command `warren` does, which proves the secret without sending it. Returns the first answer of a port, and what TLS has
- * shown until then. `tls` is undefined if the new values have no TLS between nodes.
+ * shown until then. `tls` is undefined if the new values use no certificates between nodes.
  */
 async function logIn({ host, aheadMs }, secret, tls) {
   const shown = {};
@@ -304,10 +304,12 @@ async function logIn({ host, aheadMs }, secret, tls) {
   return shown;
 }
 
-/** Returns what the new nodes would use on their links. Undefined without TLS, or if the files are not in the usual format. */
+const usesCertificates = mode => mode === 'offered' || mode === 'required';
+
+/** Returns what the new nodes would use on their links. Undefined without certificates, or if the files are not in the usual format. */
 function linkTls(settings) {
-  const mode = setting(settings, 'tls.nodes') ?? 'off';
-  if (mode === 'off') return undefined;
+  const mode = setting(settings, 'tls.nodes');
+  if (!usesCertificates(mode)) return undefined;
   try {
     const [cert, key, ca] = ['certificate', 'key', 'authority'].map(file =>
       readFileSync(setting(settings, `tls.${file}File`)),
@@ -341,11 +343,11 @@ async function checkLink(node, settings) {
   if (answer.settings === undefined)
     console.log(`${node.name} does not answer a login, so the secret was not checked.`);
 
-  const mode = setting(settings, 'tls.nodes') ?? (settings === '' ? undefined : 'off');
-  const running = answer.settings && (setting(answer.settings, 'tls.nodes') ?? 'off');
-  if ([mode, running].includes('off') && [mode, running].includes('required'))
+  const mode = setting(settings, 'tls.nodes') ?? (settings === '' ? undefined : 'unset');
+  const running = answer.settings && (setting(answer.settings, 'tls.nodes') ?? 'unset');
+  if ([mode, running].some(one => one && !usesCertificates(one)) && [mode, running].includes('required'))
     unlinked(`it has tls.nodes ${running}, not ${mode}`, 'Set "offered" first.');
-  if ((answer.isUntrusted || answer.isUntrusting) && (tls.isRequired || (running && running !== 'off'))) {
+  if ((answer.isUntrusted || answer.isUntrusting) && (tls.isRequired || usesCertificates(running))) {
     const why = answer.isUntrusted
       ? 'the new authority has not signed its certificate'
       : 'it refuses the new certificate';

@@ -277,14 +277,19 @@ A reference such as $(ZONE) means the last variable of that name before it, so a
 {{- end }}
 {{- end }}
 
+{{/* YAML reads off without quotes as false. */}}
+{{- define "warren.tlsNodes" -}}
+{{ eq (toString .Values.tls.nodes) "false" | ternary "off" (.Values.tls.nodes | default "secret") }}
+{{- end }}
+
 {{- define "warren.tlsEnv" -}}
 - { name: WARREN_TLS_CERTIFICATE_FILE, value: /etc/warren-tls/tls.crt }
 - { name: WARREN_TLS_KEY_FILE, value: /etc/warren-tls/tls.key }
 - { name: WARREN_TLS_AUTHORITY_FILE, value: /etc/warren-tls/ca.crt }
-{{- if and .Values.tls.existingSecret (eq (.Values.tls.nodes | default "off") "off") }}
+{{- if and .Values.tls.existingSecret (has (include "warren.tlsNodes" .) (list "off" "secret")) }}
 - { name: POD_OPTIONAL_AUTHORITY, value: /etc/warren-tls/ca.crt }
 {{- end }}
-- { name: WARREN_TLS_NODES, value: {{ .Values.tls.nodes | default "off" | quote }} }
+- { name: WARREN_TLS_NODES, value: {{ include "warren.tlsNodes" . | quote }} }
 {{- end }}
 
 {{- define "warren.tlsMount" -}}

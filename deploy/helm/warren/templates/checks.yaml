@@ -18,8 +18,8 @@
   {{- if not (and .Values.existingSecret .Values.standby.peers .Values.standby.address) -}}
     {{- fail "a standby needs existingSecret, standby.peers and standby.address" -}}
   {{- end -}}
-  {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) (ne (.Values.tls.nodes | default "off") "off") -}}
-    {{- fail "a standby with TLS between nodes needs tls.existingSecret, with a certificate from the authority of the primary" -}}
+  {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) (has (include "warren.tlsNodes" .) (list "offered" "required")) -}}
+    {{- fail "a standby with certificates between nodes needs tls.existingSecret, with a certificate from the authority of the primary" -}}
   {{- end -}}
   {{- range .Values.standby.peers -}}
     {{- if eq .name (printf "%s-0" $name) -}}

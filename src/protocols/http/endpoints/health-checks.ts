@@ -88,7 +88,9 @@ const certificate = check((call, state) => {
   if (certificateEndMs === undefined || certificateEndMs > call.clock.wallMs() + Number(within) * unitMs) {
     return ok(GOOD);
   }
-  const expired = listeners.filter(({ isTls }) => isTls).map(({ protocol, port }) => ({ protocol, port }));
+  const expired = listeners
+    .filter(({ isTls, hasSharedKey }) => isTls && !hasSharedKey)
+    .map(({ protocol, port }) => ({ protocol, port }));
   return bad('Certificates expiring', { expired });
 });
 

@@ -81,7 +81,7 @@ describe('a key that is not where it belongs', () => {
 it('tells of every option what it may be', () => {
   const wanted = (path: string) => OPTIONS.find(option => option.path === path)?.wanted;
   expect(wanted('listen.mqttPort')).toBe('a whole number from 0 to 65535, or off');
-  expect(wanted('tls.nodes')).toBe('one of off, offered, required');
+  expect(wanted('tls.nodes')).toBe('one of off, secret, offered, required');
   expect(wanted('stompTrailingLineFeed')).toBe('true or false');
   for (const { path, fallback, parse } of OPTIONS) expect([path, parse(fallback)]).toEqual([path, fallback]);
 });

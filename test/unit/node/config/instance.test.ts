@@ -57,6 +57,7 @@ describe('one of several nodes on a machine', () => {
 
   it('says what it lacks', () => {
     expect(nodeOf(2, { peers: [] })).toMatch(/"peers" must list/);
+    expect(nodeOf(2, { peers: [{ name: 'warren-a', address: 'a:1' }], secret: '' })).toMatch(/^"secret" must have/);
     expect(nodeOf(16, { listen: { host: '::', amqpPort: 65_000 } })).toMatch(/would listen on port 66500/);
     expect(nodeOf(1, { zone: 'a/b/c/d/e/f' })).toMatch(/no room for the name of this machine/);
   });
