@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'amqplib';
@@ -60,7 +60,12 @@ it('keeps a change through a rolling restart in which one node has the old file'
   const edited = {
     ...old,
     // The order of entries and fields is no change.
-    users: [{ tags: 'administrator', password: 'bob', name: 'bob' }, user('ada', 'new'), user('eve', 'new')],
+    users: [
+      { tags: 'administrator', password: 'bob', name: 'bob' },
+      user('ada', 'new'),
+      user('eve', 'new'),
+      user('guest'),
+    ],
     queues: [queue('shipping'), queue('invoices')],
     bindings: [binding('invoices')],
     policies: [policy('shipping', { 'max-length': 20 })],
@@ -82,6 +87,82 @@ it('keeps a change through a rolling restart in which one node has the old file'
   // A node with a new disk only joins, so an invalid file does not stop it.
   await cluster.restart(2, { ...settings('{"users": 5}'), dataDir: join(folder, 'new-disk') });
   await expect.poll(() => problems()).toEqual([expect.stringMatching(/cannot use its definitions/)]);
+});
+
+const permitted = async (): Promise<string[]> =>
+  (await http().get<{ readonly user: string }[]>('/api/permissions')).map(one => one.user).sort();
+
+it('removes the users and permissions that the file has lost, also while a node restarts with the old file', async () => {
+  const people = ['guest', 'ada', 'eve', 'odd'];
+  const topic = { user: 'ada', vhost: '/', exchange: 'amq.topic', write: '^ada', read: '^ada' };
+  const old = {
+    users: people.map(name => user(name)),
+    permissions: people.map(permission),
+    topic_permissions: [topic],
+    queues: [queue('jobs')],
+  };
+  const unusable = { name: 'odd', password_hash: 'AAAA', hashing_algorithm: 'unknown' };
+  const edited = {
+    users: [user('guest'), user('ada'), user('new'), unusable],
+    permissions: ['guest', 'new', 'odd'].map(permission),
+  };
+  cluster = await RunningCluster.start(3, settings(old));
+  await cluster.administration().putUser({ user: 'by-hand', password: { clear: 'x' }, tags: [] });
+  for (const [node, file] of [edited, old, edited].entries()) {
+    await cluster.restart(node, settings(file));
+    expect(await names('users')).toEqual(['ada', 'by-hand', 'guest', 'new', 'odd']);
+    expect(await permitted()).toEqual(['guest', 'new', 'odd']);
+    await expect(cluster.connect('eve', { node })).rejects.toThrow(/ACCESS_REFUSED/);
+  }
+  expect([await names('queues'), await http().get('/api/topic-permissions')]).toEqual([['jobs'], [topic]]);
+
+  // A user is removed once, and an invalid file removes nobody.
+  await cluster.administration().putUser({ user: 'eve', password: { clear: 'x' }, tags: [] });
+  for (const file of ['{"users": 5}', edited]) await cluster.restart(0, settings(file));
+  expect(await names('users')).toEqual(['ada', 'by-hand', 'eve', 'guest', 'new', 'odd']);
+  await cluster.restart(0, settings(old));
+  expect(await permitted()).toEqual(['ada', 'eve', 'guest', 'odd']);
+});
+
+it('does not remove the last administrator, until there is another one', async () => {
+  const file = (...people: string[]) =>
+    settings({ users: people.map(name => user(name)), permissions: people.map(permission) });
+  cluster = await RunningCluster.start(1, file('ada', 'guest'));
+  for (let start = 0; start < 2; start++) {
+    await cluster.restart(0, file());
+    expect([await names('users'), await permitted()]).toEqual([['guest'], ['guest']]);
+    expect(await problems()).toEqual([
+      expect.stringMatching(/not removed .*: user 'guest' \(the user is the last admin/),
+    ]);
+  }
+  await cluster.restart(0, file('bob'));
+  expect(await http('bob:bob').get('/api/users')).toMatchObject([{ name: 'bob' }]);
+  expect(await problems('bob:bob')).toEqual([]);
+});
+
+it('without the switch, reports a removed user until it is deleted', async () => {
+  const file = (isOn: boolean, ...people: string[]) => settings({ users: people.map(name => user(name)) }, isOn);
+  cluster = await RunningCluster.start(1, file(false, 'guest', 'ada', 'eve'));
+  await cluster.restart(0, file(false, 'guest', 'eve'));
+  expect(await problems()).toEqual([expect.stringMatching(/: user 'ada' \(importChangedDefinitions is off\)$/)]);
+  await cluster.administration().deleteUser('ada');
+  await eventually('the problem to end', async () => (await problems()).length === 0, { pauseMs: 250 });
+  await cluster.administration().putUser({ user: 'ada', password: { clear: 'x' }, tags: [] });
+  for (const isOn of [false, true]) await cluster.restart(0, file(isOn, 'guest'));
+  expect(await names('users')).toEqual(['ada', 'guest']);
+});
+
+it('reads the hashes that 1.1.0 has stored, and removes the users that the file loses later', async () => {
+  const dataDir = join(folder, 'upgraded');
+  const file = (...people: string[]) => ({ ...settings({ users: people.map(name => user(name)) }), dataDir });
+  cluster = await RunningCluster.start(1, file('guest', 'ada'));
+  const path = join(dataDir, 'seen-definitions.json');
+  const { format, entries } = JSON.parse(readFileSync(path, 'utf8'));
+  writeFileSync(path, JSON.stringify({ format, entries }));
+  await cluster.restart(0, file('guest', 'ada', 'bob'));
+  expect([await names('users'), await problems()]).toEqual([['ada', 'bob', 'guest'], []]);
+  await cluster.restart(0, file('guest', 'bob'));
+  expect(await names('users')).toEqual(['bob', 'guest']);
 });
 
 it('keeps the settings of job queues through edits of the file and imports of what is missing', async () => {

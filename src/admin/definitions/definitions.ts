@@ -116,13 +116,14 @@ export function notOverriddenBy(all: readonly Definition[]): (one: Definition) =
   return one => !('isImplied' in one) || !own.has(itemName(one));
 }
 
-/** The names of an object that other entries refer to. */
-type Owner =
+/** The fields that identify an object. */
+type Identity =
   | Pick<DefinitionOf<'vhost'>, 'kind' | 'vhost'>
   | Pick<DefinitionOf<'user'>, 'kind' | 'user'>
+  | Pick<DefinitionOf<'permission'>, 'kind' | 'user' | 'vhost'>
   | Pick<DefinitionOf<'exchange' | 'queue'>, 'kind' | 'vhost' | 'name'>;
 
-export function itemName(definition: Definition | Owner): string {
+export function itemName(definition: Definition | Identity): string {
   switch (definition.kind) {
     case 'vhost':
       return `vhost '${definition.vhost}'`;

@@ -6,6 +6,9 @@
  * An entry that is left out stays due, and is reported. It stops being due when the cluster gets another value for it, because that value
  * is newer than the entry. A due entry is tried again at each start, and when an upgrade of the cluster is finished.
  *
+ * A node also keeps the names of the users and permissions that it saw last, and removes those that its file has lost, after the import. A
+ * node that restarts with its old file has never seen the newer users, so it removes none. What cannot be removed stays due, too.
+ *
  * Other queues, exchanges and bindings of the file that the cluster lacks are only reported, because an operator may have deleted them.
  */
 import { resolve } from 'node:path';
@@ -20,6 +23,7 @@ import type { Config } from '../config/config.ts';
 import { type DefinitionsFile, type FileEntry, hashOfJson } from './definitions-file.ts';
 import { checkEntries, type EntryImportDependencies, importHarmless, isImported, isUnchanged } from './entry-import.ts';
 import { findMissing, isMissing } from './missing-definitions.ts';
+import { accessIn, isInCluster, type KeptAccess, lackingIn, removeAccess } from './removed-access.ts';
 import { DONE, readSeen, type SeenDefinitions, writeSeen } from './seen-definitions.ts';
 
 /** How often a node compares the cluster with its file. A large file has longer pauses. */
@@ -53,6 +57,7 @@ export class ChangedDefinitions {
   readonly #deps: ChangedDefinitionsDependencies;
   #state: 'due' | 'importing' | 'done' | 'closed';
   #leftOut: readonly LeftOut[] = [];
+  #kept: readonly KeptAccess[] = [];
   /** The version of the cluster before the last import. */
   #triedVersion = 0;
   #missing: readonly FileEntry[] = [];
@@ -84,7 +89,9 @@ export class ChangedDefinitions {
     if (this.#state !== 'due' || management === undefined) return;
     this.#state = 'importing';
     this.#triedVersion = this.#deps.version();
-    void this.#import({ management, nextTurn }).then(async leftOut => {
+    const seen = this.#file?.ok === true ? this.#readSeen() : undefined;
+    void this.#import(seen, { management, nextTurn }).then(async leftOut => {
+      this.#kept = await this.#remove(seen, management);
       await this.#findMissing(leftOut, { management, nextTurn });
       if (this.#state === 'closed') return;
       this.#state = management === this.#deps.management() ? 'done' : 'due';
@@ -116,6 +123,12 @@ export class ChangedDefinitions {
       const next = 'set importChangedDefinitions and restart the node, or use warren definitions import';
       problems.push({ text: `has not imported the changed definitions of ${path}: ${listText(items)}`, next });
     }
+    if (this.#kept.length > 0) {
+      const reasons = this.#kept.map(({ access, reason }) => `${itemName(access)} (${reason})`);
+      const next =
+        'put them back into the file or remove the cause, and restart the node; or delete them with a command';
+      problems.push({ text: `has not removed what ${path} no longer has: ${listText(reasons)}`, next });
+    }
     const management = this.#deps.management();
     if (management !== undefined && this.#missing.some(({ definition }) => isMissing(definition, management))) {
       const items = this.#missing.map(({ item }) => item);
@@ -129,7 +142,7 @@ export class ChangedDefinitions {
     return problems;
   }
 
-  async #import(deps: EntryImportDependencies): Promise<LeftOut[]> {
+  async #import(seen: SeenDefinitions | undefined, deps: EntryImportDependencies): Promise<LeftOut[]> {
     if (this.#file?.ok !== true) return [];
     const { entries: given, isEmptyDirectory } = this.#file.value;
     // A file that was exported during a migration would begin it again, or change its direction.
@@ -138,7 +151,6 @@ export class ChangedDefinitions {
     const { definitionsFile: path, importChangedDefinitions } = this.#config;
     const { management } = deps;
     const leave = (entry: FileEntry, reason: string): LeftOut => ({ entry, reason, mark: markOf(entry, management) });
-    const seen = this.#readSeen();
     if (seen === undefined) {
       const results = await checkEntries(all, deps);
       const items = [...results.values()]
@@ -153,12 +165,12 @@ export class ChangedDefinitions {
       });
     }
     // Docker mounts an empty directory in place of a missing file. Without the hashes, each entry would be new when the file is back.
-    if (isEmptyDirectory && seen.size > 0) {
+    if (isEmptyDirectory && seen.marks.size > 0) {
       this.#file = { ok: false, error: `"definitionsFile" ${path} is an empty directory` };
       return [];
     }
     const isDue = (entry: FileEntry): boolean => {
-      const mark = seen.get(entry.hash);
+      const mark = seen.marks.get(entry.hash);
       return mark === undefined || (mark !== DONE && mark === markOf(entry, management));
     };
     const changed = all.filter(isDue);
@@ -184,6 +196,13 @@ export class ChangedDefinitions {
     });
   }
 
+  async #remove(seen: SeenDefinitions | undefined, management: Management): Promise<KeptAccess[]> {
+    if (seen === undefined || this.#file?.ok !== true) return [];
+    const removed = lackingIn(this.#entries, seen.access).filter(access => isInCluster(access, management));
+    if (this.#config.importChangedDefinitions) return removeAccess(removed, management, this.#deps.logger);
+    return removed.map(access => ({ access, reason: 'importChangedDefinitions is off' }));
+  }
+
   #readSeen(): SeenDefinitions | undefined {
     try {
       return readSeen(this.#config.dataDir);
@@ -196,10 +215,11 @@ export class ChangedDefinitions {
   #record(leftOut: readonly LeftOut[]): void {
     if (this.#file?.ok !== true) return;
     this.#leftOut = leftOut;
-    const seen = new Map(this.#file.value.entries.map(({ hash }) => [hash, DONE]));
-    for (const { entry, mark } of leftOut) seen.set(entry.hash, mark);
+    const marks = new Map(this.#file.value.entries.map(({ hash }) => [hash, DONE]));
+    for (const { entry, mark } of leftOut) marks.set(entry.hash, mark);
+    const access = [...accessIn(this.#entries), ...this.#kept.map(kept => kept.access)];
     try {
-      writeSeen(this.#config.dataDir, seen);
+      writeSeen(this.#config.dataDir, { marks, access });
     } catch (error) {
       this.#storeFault = (error as Error).message;
     }
@@ -215,7 +235,7 @@ export class ChangedDefinitions {
   }
 
   #reviewLater(): void {
-    const { length } = this.#entries;
+    const length = this.#entries.length + this.#kept.length;
     if (length === 0) return;
     this.#cancelReview = this.#deps.clock.after(
       Math.max(REVIEW_MS, length * REVIEW_MS_PER_ENTRY),
@@ -229,7 +249,9 @@ export class ChangedDefinitions {
     const rest = management ? await this.#reviewLeftOut({ management, nextTurn }) : this.#leftOut;
     if (management) await this.#findMissing(rest, { management, nextTurn });
     if (this.#state === 'closed') return;
-    if (rest.length < this.#leftOut.length) this.#record(rest);
+    const keptCount = this.#kept.length;
+    if (management) this.#kept = this.#kept.filter(({ access }) => isInCluster(access, management));
+    if (rest.length < this.#leftOut.length || this.#kept.length < keptCount) this.#record(rest);
     this.#leftOut = rest;
     this.#reviewLater();
   }
