@@ -56,8 +56,8 @@ export interface QueueArgument extends Argument {
   readonly queues: Scope | Exclude<Outcome, 'effective'>;
   /** A short name for the web UI and for errors of policies: `is not a valid LABEL`. */
   readonly label: string;
-  /** The version of the cluster (`src/lib/versions.ts`) from which on queues accept it. */
-  readonly since: number;
+  /** The version of the cluster (`src/lib/versions.ts`) from which on queues accept it. Undefined: `earlier-arguments.ts` has it. */
+  readonly since?: number;
   /** Types of queues for which a redeclaration must have the same value. Undefined: all types. */
   readonly comparedOn?: readonly QueueType[];
   /** The meaning in policies. Undefined: policies cannot contain it. */

@@ -4,6 +4,7 @@ import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import type { QueueArguments } from '../records/topology-records.ts';
 import { isEffective, isUseless } from './argument.ts';
 import { kindOf } from './argument-checks.ts';
+import { acceptedSince } from './earlier-arguments.ts';
 import { QUEUE_ARGUMENTS } from './queue-arguments.ts';
 
 /*
@@ -19,7 +20,7 @@ export function splitArguments(received: FieldTable, version: number): QueueArgu
   const [used, ignored] = [new Map<string, FieldValue>(), new Map<string, FieldValue>()];
   for (const [name, field] of received) {
     const argument = known(name);
-    const isUnknown = argument === undefined || version < argument.since;
+    const isUnknown = argument === undefined || version < acceptedSince(argument);
     const isIgnored = isUnknown ? name.startsWith('x-') : isUseless(argument, kindOf(received), received);
     (isIgnored ? ignored : used).set(name, field);
   }

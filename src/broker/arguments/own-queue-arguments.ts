@@ -104,7 +104,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: BOOLEAN,
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deduplication,
     policy: { precedence: 'argument', alias: 'x-message-deduplication' },
   },
   {
@@ -116,7 +115,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: text(headerFault),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deduplication,
     policy: { precedence: 'argument' },
   },
   {
@@ -128,7 +126,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: KEPT,
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.lastMessages,
     policy: { precedence: 'argument' },
   },
   {
@@ -141,7 +138,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1, ID_WINDOW_MS_MAX),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.lastMessages,
     policy: { precedence: 'argument' },
   },
   {
@@ -154,7 +150,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1, ID_WINDOW_MS_MAX),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deduplication,
     policy: { precedence: 'argument' },
   },
   {
@@ -166,7 +161,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1, ID_WINDOW_IDS_MAX),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deduplication,
     policy: { precedence: 'argument' },
   },
   {
@@ -178,7 +172,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: text(headerFault),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deliveryTimeHeader,
     policy: { precedence: 'argument' },
   },
   {
@@ -190,7 +183,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: text(groupFault),
     queues: 'group',
     streams: 'of-others',
-    since: VERSIONS.groups,
   },
   {
     name: 'x-group-concurrency',
@@ -200,8 +192,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: requiresGroups(integerWithin(1, GROUP_CONCURRENCY_MAX)),
     queues: 'group',
     streams: 'of-others',
-    since: VERSIONS.groupTurns,
-    policy: { precedence: 'policy', accepts: isConcurrency, since: VERSIONS.changedGroups },
+    policy: { precedence: 'policy', accepts: isConcurrency },
   },
   {
     name: 'x-group-turns',
@@ -212,8 +203,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: requiresGroups(oneOf(TURNS, 'invalid_group_turns')),
     queues: 'group',
     streams: 'of-others',
-    since: VERSIONS.groupTurns,
-    policy: { precedence: 'policy', accepts: isTurns, since: VERSIONS.changedGroups },
+    policy: { precedence: 'policy', accepts: isTurns },
   },
   {
     name: 'x-parts',
@@ -224,7 +214,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integerWithin(1, PARTITIONS_MAX),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.parts,
     // The number may have changed since the declaration.
     comparedOn: [],
     policy: { precedence: 'policy' },
@@ -237,7 +226,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: RATE,
     queues: 'pace',
     streams: 'of-others',
-    since: VERSIONS.groups,
     policy: { precedence: 'smaller', ofOperators: true },
   },
   {
@@ -249,7 +237,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1, BURST_MAX),
     queues: 'pace',
     streams: 'of-others',
-    since: VERSIONS.groups,
     policy: { precedence: 'smaller', ofOperators: true },
   },
   {
@@ -261,7 +248,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: requiresGroups(RATE),
     queues: 'group',
     streams: 'of-others',
-    since: VERSIONS.groups,
     policy: { precedence: 'smaller', ofOperators: true, accepts: isRate },
   },
   {
@@ -273,7 +259,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: text(name => (name !== '' && isName(name) ? undefined : 'invalid_shared_limit')),
     queues: 'shared',
     streams: 'of-others',
-    since: VERSIONS.sharedLimits,
     policy: { precedence: 'policy', ofOperators: true },
   },
   {
@@ -285,7 +270,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: BREAKER,
     queues: 'pace',
     streams: 'of-others',
-    since: VERSIONS.circuitBreaker,
     policy: { precedence: 'argument' },
   },
   {
@@ -297,7 +281,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integerWithin(1, 99),
     queues: 'pace',
     streams: 'of-others',
-    since: VERSIONS.releaseStart,
     policy: { precedence: 'policy' },
   },
   {
@@ -309,7 +292,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: interval('invalid_max_age'),
     queues: 'queue',
     streams: 'of-others',
-    since: VERSIONS.history,
     policy: { precedence: 'smaller', ofOperators: true },
   },
   {
@@ -321,7 +303,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1),
     queues: 'queue',
     streams: 'of-others',
-    since: VERSIONS.history,
     policy: { precedence: 'smaller', ofOperators: true },
     option: 'historyMaxBytes',
   },
@@ -334,7 +315,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1),
     queues: 'queue',
     streams: 'of-others',
-    since: VERSIONS.history,
     policy: { precedence: 'smaller', ofOperators: true },
     option: 'historyMaxMessages',
   },
@@ -347,7 +327,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: interval('invalid_track'),
     queues: 'queue',
     streams: 'of-others',
-    since: VERSIONS.tracking,
     policy: { precedence: 'argument' },
   },
   {
@@ -359,7 +338,6 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1, ID_WINDOW_IDS_MAX),
     queues: 'queue',
     streams: 'of-others',
-    since: VERSIONS.tracking,
     policy: { precedence: 'argument' },
   },
 ];

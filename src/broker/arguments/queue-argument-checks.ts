@@ -1,12 +1,13 @@
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import { typeWord } from '../../message/erlang-term.ts';
-import type { FieldTable, FieldValue } from '../../message/field-table.ts';
+import type { FieldTable } from '../../message/field-table.ts';
 import { quantityOf } from '../../message/field-table.ts';
 import { type BrokerError, notBeforeUpgrade } from '../port/broker-error.ts';
 import { checkArgument, type Declared } from '../records/argument-equivalence.ts';
 import type { QueueArgument } from './argument.ts';
 import { checkKind, checkValues, describeObject, invalidArgument, kindOf } from './argument-checks.ts';
 import { isName } from './argument-values.ts';
+import { acceptedSince, isAcceptedIn, isCheckedAlways, isKnownIn } from './earlier-arguments.ts';
 import { splitArguments } from './ignored-arguments.ts';
 import { tooSlowRate } from './own-queue-arguments.ts';
 import { PARTITIONS, whyNoPartitions } from './partition-arguments.ts';
@@ -26,7 +27,7 @@ export function checkQueueArguments(
   const kind = kindOf(received);
   const known = QUEUE_ARGUMENTS.filter(argument => isKnownIn(version, argument));
   const always = known.filter(argument => isCheckedAlways(argument) && argument[kind] !== 'of-others');
-  const later = known.filter(argument => !isCheckedAlways(argument) && version >= argument.since);
+  const later = known.filter(argument => !isCheckedAlways(argument) && version >= acceptedSince(argument));
   return (
     checkDeadLetterExchange(declared, received) ??
     checkValues(declared, received, always) ??
@@ -139,56 +140,6 @@ const isCompared = (argument: QueueArgument, current: FieldTable, version: numbe
 function isClassicOrQuorum(queueArguments: FieldTable): boolean {
   const type = queueArguments.get(QUEUE_TYPE);
   return type === undefined || (type.type === 'string' && (type.value === 'quorum' || type.value === 'classic'));
-}
-
-/**
- * Until the upgrade of a cluster is finished, it answers as the first release did, which checked more arguments than it accepted.
- * New arguments do not belong here: before their version, they are unknown.
- */
-
-/** Arguments whose values the first release checked, even if it then refused them. */
-const CHECKED: ReadonlySet<string> = new Set([
-  'x-queue-type',
-  'x-expires',
-  'x-message-ttl',
-  'x-dead-letter-exchange',
-  'x-dead-letter-routing-key',
-  'x-dead-letter-strategy',
-  'x-max-length',
-  'x-max-length-bytes',
-  'x-max-in-memory-length',
-  'x-max-in-memory-bytes',
-  'x-max-priority',
-  'x-overflow',
-  'x-queue-mode',
-  'x-queue-version',
-  'x-single-active-consumer',
-  'x-delivery-limit',
-  'x-quorum-initial-group-size',
-  'x-max-age',
-  'x-stream-max-segment-size-bytes',
-  'x-initial-cluster-size',
-  'x-queue-leader-locator',
-]);
-/** The first release knew for which queues this argument is, but did not check its value. */
-const NAMED = 'x-queue-master-locator';
-
-/** Whether clusters of every version check the argument's value. */
-const isCheckedAlways = ({ name }: QueueArgument): boolean => CHECKED.has(name);
-
-/** Whether a cluster of this version knows for which queues the argument is, and compares it when a queue is redeclared. */
-const isKnownIn = (version: number, { name, since }: QueueArgument): boolean =>
-  version >= since || CHECKED.has(name) || name === NAMED;
-
-/** Whether queues accept the argument in a cluster of this version, if their kind has it. */
-function isAcceptedIn(
-  version: number,
-  { name, since }: QueueArgument,
-  field: FieldValue,
-  kind: 'queues' | 'streams',
-): boolean {
-  if (version >= since || (name === 'x-max-length-bytes' && kind === 'streams')) return true;
-  return name === 'x-queue-mode' && field.type === 'string' && field.value === 'default';
 }
 
 /** Whether a cluster of this version compares all known arguments, not only those of the queue's type. */

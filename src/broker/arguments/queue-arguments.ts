@@ -1,4 +1,3 @@
-import { VERSIONS } from '../../lib/versions.ts';
 import { OVERFLOWS, RETRY_TYPES } from '../../queue/commands/queue-config.ts';
 import type { QueueArgument } from './argument.ts';
 import {
@@ -24,7 +23,7 @@ const isIntegerFrom =
   (value: unknown): boolean =>
     typeof value === 'number' && Number.isInteger(value) && value >= min;
 
-const common = { label: 'misspelt argument', since: VERSIONS.misspeltArguments, isMisspelt: true } as const;
+const common = { label: 'misspelt argument', isMisspelt: true } as const;
 
 const limit = (name: QueueArgument['name'], clients: string): QueueArgument => ({
   ...common,
@@ -71,7 +70,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: oneOf(['classic', 'quorum', 'stream'], type => `"unsupported queue type '${type}'"`),
     queues: 'message',
     streams: 'effective',
-    since: VERSIONS.first,
     option: 'type',
   },
   {
@@ -84,7 +82,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: duration(1),
     queues: 'queue',
     streams: 'of-others',
-    since: VERSIONS.first,
     policy: { precedence: 'smaller', ofOperators: true },
   },
   {
@@ -96,7 +93,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: duration(),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.first,
     policy: { precedence: 'smaller', ofOperators: true },
   },
   {
@@ -108,7 +104,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: text(),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deadLetters,
     policy: { precedence: 'argument', accepts: isName },
   },
   {
@@ -118,7 +113,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: text((_, all) => (all.has('x-dead-letter-exchange') ? undefined : 'routing_key_but_no_dlx_defined')),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deadLetters,
     policy: { precedence: 'argument', accepts: isName },
   },
   {
@@ -130,7 +124,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: oneOf(['at-most-once', 'at-least-once'], 'invalid_dlx_strategy'),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deadLetters,
     policy: { precedence: 'argument' },
   },
   {
@@ -141,7 +134,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deadLetters,
     policy: { precedence: 'smaller', ofOperators: true },
     option: 'maxMessages',
   },
@@ -155,7 +147,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(),
     queues: 'message',
     streams: 'effective',
-    since: VERSIONS.deadLetters,
     policy: { precedence: 'smaller', ofOperators: true },
     option: 'maxBytes',
   },
@@ -166,7 +157,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(),
     queues: 'ignored',
     streams: 'of-others',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: ['quorum'],
     policy: { ofOperators: true },
   },
@@ -177,7 +167,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(),
     queues: 'ignored',
     streams: 'of-others',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: ['quorum'],
     policy: { ofOperators: true },
   },
@@ -190,7 +179,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: PRIORITY,
     queues: 'order',
     streams: 'of-others',
-    since: VERSIONS.liveSettings,
   },
   {
     name: 'x-overflow',
@@ -201,7 +189,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: oneOf(OVERFLOWS, 'invalid_overflow'),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deadLetters,
     policy: { precedence: 'by-type', ofOperators: true },
     option: 'whenFull',
   },
@@ -212,7 +199,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: oneOf(['default', 'lazy'], mode => `"unsupported queue mode '${mode}'"`),
     queues: 'ignored',
     streams: 'of-others',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: ['classic'],
     policy: { ofOperators: true, notOf: ['quorum', 'stream'] },
   },
@@ -223,7 +209,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: QUEUE_VERSION,
     queues: 'ignored',
     streams: 'of-others',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: ['classic'],
     policy: { ofOperators: true, notOf: [] },
   },
@@ -234,7 +219,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: text(),
     queues: 'ignored',
     streams: 'ignored',
-    since: VERSIONS.argumentsWithoutEffect,
     unchecked: 'all',
   },
   {
@@ -244,7 +228,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: BOOLEAN,
     queues: 'queue',
     streams: 'of-others',
-    since: VERSIONS.first,
   },
   {
     name: 'x-delivery-limit',
@@ -255,7 +238,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: ANY_INTEGER,
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.deadLetters,
     unchecked: 'value',
     policy: { precedence: 'smaller', ofOperators: true },
   },
@@ -268,7 +250,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: oneOf(RETRY_TYPES, 'invalid_delayed_retry_type'),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.delayedMessages,
     policy: { precedence: 'argument', ofOperators: true },
     option: 'retryType',
   },
@@ -281,7 +262,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: duration(1),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.delayedMessages,
     policy: { precedence: 'argument', ofOperators: true },
     option: 'retryAfterMs',
   },
@@ -295,7 +275,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: duration(1),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.delayedMessages,
     policy: { precedence: 'smaller', ofOperators: true },
     option: 'retryAfterMsMax',
   },
@@ -308,7 +287,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: FACTOR,
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.delayedMessages,
     policy: { precedence: 'argument', ofOperators: true },
     option: 'retryMultiplier',
   },
@@ -321,7 +299,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(0, 100),
     queues: 'message',
     streams: 'of-others',
-    since: VERSIONS.delayedMessages,
     policy: { precedence: 'argument', ofOperators: true },
     option: 'retryJitter',
   },
@@ -332,7 +309,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1),
     queues: 'ignored',
     streams: 'of-others',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: ['quorum'],
   },
   {
@@ -343,7 +319,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: interval('invalid_max_age'),
     queues: 'of-others',
     streams: 'effective',
-    since: VERSIONS.first,
     policy: { precedence: 'smaller' },
   },
   {
@@ -354,7 +329,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(),
     queues: 'of-others',
     streams: 'ignored',
-    since: VERSIONS.first,
     policy: {},
   },
   {
@@ -364,7 +338,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(1),
     queues: 'of-others',
     streams: 'ignored',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: ['stream'],
     policy: { accepts: isIntegerFrom(0) },
   },
@@ -375,7 +348,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: oneOf(LEADER_LOCATORS, 'invalid_queue_locator_arg'),
     queues: 'ignored',
     streams: 'ignored',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: ['quorum', 'stream'],
     policy: { ofOperators: true, notOf: ['classic'] },
   },
@@ -386,7 +358,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: oneOf([...LEADER_LOCATORS, 'min-masters'], 'invalid_queue_locator_arg'),
     queues: 'ignored',
     streams: 'of-others',
-    since: VERSIONS.argumentsWithoutEffect,
     unchecked: 'value',
     comparedOn: ['classic'],
     policy: { ofOperators: true, notOf: ['quorum', 'stream'] },
@@ -398,7 +369,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: ANYTHING,
     queues: 'ignored',
     streams: 'ignored',
-    since: VERSIONS.argumentsWithoutEffect,
     comparedOn: [],
   },
   {
@@ -411,7 +381,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: duration(),
     queues: 'message',
     streams: 'refused',
-    since: VERSIONS.liveSettings,
     unchecked: 'all',
     policy: { precedence: 'smaller', ofOperators: true, isZeroUnlimited: true },
   },
@@ -423,7 +392,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: duration(),
     queues: 'ignored',
     streams: 'of-others',
-    since: VERSIONS.disconnectedTimeout,
     unchecked: 'all',
     comparedOn: ['quorum'],
     policy: { ofOperators: true },
@@ -435,7 +403,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(),
     queues: 'ignored',
     streams: 'ignored',
-    since: VERSIONS.newerArguments,
     unchecked: 'all',
     comparedOn: [],
     policy: { ofOperators: true, key: 'target-group-size' },
@@ -447,7 +414,6 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     value: integer(),
     queues: 'ignored',
     streams: 'ignored',
-    since: VERSIONS.newerArguments,
     unchecked: 'all',
     comparedOn: [],
     policy: { accepts: isIntegerFrom(16), notOf: ['classic', 'quorum'] },

@@ -1,6 +1,7 @@
 import { EMPTY_TABLE, type FieldValue } from '../../message/field-table.ts';
 import type { PolicyRole, QueueArgument } from '../arguments/argument.ts';
 import { isName } from '../arguments/argument-values.ts';
+import { inPoliciesSince } from '../arguments/earlier-arguments.ts';
 import { tooSlowRate } from '../arguments/own-queue-arguments.ts';
 import { QUEUE_ARGUMENTS } from '../arguments/queue-arguments.ts';
 import type { QueueType } from '../arguments/queue-type.ts';
@@ -76,7 +77,7 @@ export const settingName = (key: string): string =>
 export const unsupportedKey = (definition: JsonObject, version: number): string | undefined =>
   Object.keys(definition).find(key => {
     const { precedence, argument } = POLICY_KEYS.get(key) ?? {};
-    return precedence !== undefined && argument !== undefined && (argument.policy?.since ?? argument.since) > version;
+    return precedence !== undefined && argument !== undefined && inPoliciesSince(argument) > version;
   }) ?? tooSlowRate(key => definition[key], version);
 
 /** The key of an argument in policies. Undefined if policies cannot contain it. */

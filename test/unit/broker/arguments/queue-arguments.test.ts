@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Argument, hasEffect } from '../../../../src/broker/arguments/argument.ts';
 import { CONSUMER_ARGUMENTS, checkConsumerArguments } from '../../../../src/broker/arguments/consumer-arguments.ts';
+import { acceptedSince } from '../../../../src/broker/arguments/earlier-arguments.ts';
 import { checkQueueArguments } from '../../../../src/broker/arguments/queue-argument-checks.ts';
 import { QUEUE_ARGUMENTS } from '../../../../src/broker/arguments/queue-arguments.ts';
 import { QueueSettings } from '../../../../src/broker/gateway/queue-settings.ts';
@@ -87,7 +88,7 @@ describe('the table of arguments', () => {
     const version = VERSIONS.v71 - 1;
     const parameters = new Parameters({ beforeParameterChange: () => {}, beforePolicyChange: () => {} });
     const during = new QueueSettings(parameters, () => version);
-    const accepted = OF_KINDS.filter(({ since, policy }) => Math.min(since, policy?.since ?? since) <= version);
+    const accepted = OF_KINDS.filter(argument => acceptedSince(argument) <= version);
     const formats = ofKinds(accepted)
       .filter(([, outcome]) => outcome === 'effective')
       .flatMap(([name, , kind, argument]) =>
