@@ -322,7 +322,7 @@ function* ordinaryValues(): Generator<Criterion> {
     withEnv({ ZONE: 'own' }).WARREN_ZONE,
     withEnv({ ZONE: 'own', PLACE: '$(ZONE) $(WARREN_ZONE)' }).PLACE,
   ].join();
-  yield fact('references have the values of 0.5.0', references === 'eu/m1,eu-pod,/m1,own /m1', references);
+  yield fact('a reference means the last variable before it', references === 'eu/m1,eu-pod,/m1,own /m1', references);
   const machines = [false, true].map(allowOneMachine => variablesOf({ scheduling: { allowOneMachine } }).POD_MACHINE);
   yield fact('a value silences the warning of a shared machine', machines.join() === 'm1,');
 
@@ -360,7 +360,6 @@ function* secondMonth(): Generator<Criterion> {
     'they get it if they cannot log in with the secret',
     [
       { env: [{ name: 'WARREN_SECRET_FILE', value: '/vault/secrets/s' }] },
-      { image: { tag: '0.4.0' } },
       { replicas: 1, existingSecret: 'own' },
     ].every(given => getPassword(given) === 'CronJob,Pod'),
   );
@@ -419,11 +418,19 @@ function* review(): Generator<Criterion> {
     plantedIn(JSON.stringify(chartWith({ ...all, ...given }).filter(({ kind }) => kind !== 'Secret')));
   const sections = Object.assign({}, ...Object.entries(settings).map(([path, value]) => nested(path, value)));
   yield without(
-    'with secretFiles, only Secrets have the secrets of the settings',
-    ...[settings, sections].flatMap(config => openIn({ config, secretFiles: true })),
+    'only Secrets have the secrets of the settings',
+    ...[settings, sections].flatMap(config => [false, true].flatMap(secretFiles => openIn({ config, secretFiles }))),
   );
-  const kept = JSON.stringify(chartWith({ config: settings }).filter(({ kind }) => kind === 'ConfigMap'));
-  yield fact('without it, the ConfigMap keeps them for pods of the chart 0.8.0', plantedIn(kept).length > 0);
+  const unfit = [
+    { mqttAnonymousPassword: '"hunter2"' },
+    { 'tls.keyPassword': 'hunter2\tand' },
+    { stompAnonymousPassword: 123_456 },
+    { tracing: { headers: { authorization: 'hunter2,and' } } },
+  ].map(config => failureOf(`helm template ${CHART} --values -`, JSON.stringify({ config })));
+  yield fact(
+    'a secret that no variable can hold is refused, and not shown',
+    unfit.every(text => /config\.[\w.]+ (reaches|must)/.test(text) && !/hunter2|123456/.test(text)),
+  );
 
   const { data } = chartWith({ config: settings }).find(({ kind }) => kind === 'Secret') as unknown as { data: object };
   const variables = Object.entries(data).map(([name, value]) => [name, atob(value)]);

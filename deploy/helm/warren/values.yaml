@@ -31,13 +31,13 @@ storage:
 existingSecret: ""
 # A secret whose key `secret` the nodes accept, too. To change the secret, name the new one here, and in a second upgrade move it to existingSecret.
 secondSecret: ""
-# Containers get all secrets and passwords as files instead of environment variables. It needs an image of 1.0 or later.
+# Containers get all secrets and passwords as files instead of environment variables.
 secretFiles: false
 
 # Settings of each node, as `warren help configuration` lists them. A change restarts the nodes one after the other.
 # The secret, the first user, the name and zone of a node, and `tls` below take precedence.
 # Do not change port numbers: the services and probes use the default ones, and the probes need the port for metrics.
-# A password here is copied into a ConfigMap, unless secretFiles is set. To keep it out of your values, too, set its variable in `env`.
+# A password here is copied into a Secret, not into the ConfigMap. To keep it out of your values, too, set its variable in `env`.
 config: {}
 # The time after which Kubernetes kills a pod that stops. It also limits config.stopTimeoutMs, for which the chart's default is 30s.
 # Default: ten minutes, in which the cluster may still need the node, and stopTimeoutMs.
@@ -63,7 +63,8 @@ readLimitRanges: false
 
 # Definitions that a new cluster imports, in RabbitMQ's format: as values, or with --set-file definitions=FILE.
 definitions: {}
-# Changed definitions restart the nodes one after the other, and the changed entries are imported. Nothing is deleted.
+# Changed definitions restart the nodes one after the other, and the changed entries are imported.
+# Users and permissions that you remove are deleted; queues and policies stay.
 importChangedDefinitions: false
 # Passwords from secrets for users in `definitions`, such as { shop: { name: shop-login, key: password } }.
 # Defaults: the name of the cluster's secret, and the key `password`.

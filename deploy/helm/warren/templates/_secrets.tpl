@@ -1,8 +1,8 @@
-{{/* How secrets reach the containers: as variables, or with `secretFiles` as files. With `secretFiles`, only Secrets contain one. */}}
+{{/* How secrets reach the containers: as variables, or with `secretFiles` as files. Only Secrets contain one. */}}
 
 {{/*
 Moves the secrets of a section of the settings into a dict, by their variables. Arguments: the section, its path with a final dot, and the dict.
-A value that the node would read differently from a variable stays.
+It fails for a value that the node would read differently from a variable. Nodes take their own secrets byte for byte.
 */}}
 {{- define "warren.takeSecrets" -}}
 {{- $section := first . -}}
@@ -12,32 +12,32 @@ A value that the node would read differently from a variable stays.
   {{- $path := print (index $ 1) $key -}}
   {{- if and (eq $path "tracing.headers") (kindIs "map" $value) -}}
     {{- $pairs := list -}}
-    {{- $fits := true -}}
     {{- range $name, $text := $value -}}
-      {{- $pairs = append $pairs (printf "%s=%v" $name $text) -}}
-      {{- $fits = and $fits (kindIs "string" $text) (not (contains "," (toString $text))) -}}
+      {{- if or (not (kindIs "string" $text)) (contains "," (toString $text)) -}}
+        {{- fail (printf "config.tracing.headers reaches the nodes as a variable from a Secret, so the value of %s must be a string without a comma" $name) -}}
+      {{- end -}}
+      {{- $pairs = append $pairs (printf "%s=%s" $name $text) -}}
     {{- end -}}
-    {{- if $fits }}{{ $value = join "," $pairs }}{{ end -}}
+    {{- $value = join "," $pairs -}}
   {{- end -}}
   {{- if kindIs "map" $value -}}
     {{- include "warren.takeSecrets" (list $value (print $path ".") (last $)) -}}
-  {{- else if and $value (kindIs "string" $value) -}}
-    {{- $isSecret := or (has $path $secrets) (and (has $path $urls) (regexMatch "[@?]" $value)) -}}
-    {{- if and $isSecret (not (regexMatch "^\\s*$|^\".*\"\\s*$|^'.*'\\s*$|\\p{Cc}." (replace "\n" "\t" $value))) -}}
-      {{- $_ := set (last $) (printf "WARREN_%s" (regexReplaceAll "([a-z])([A-Z])" $path "${1}_${2}" | replace "." "_" | upper)) $value -}}
-      {{- $_ := unset $section $key -}}
+  {{- else if and $value (or (has $path $secrets) (and (has $path $urls) (regexMatch "[@?]" (toString $value)))) -}}
+    {{- if not (kindIs "string" $value) }}{{ fail (printf "config.%s must be a string: put it in quotes" $path) }}{{ end -}}
+    {{- $isMisread := regexMatch "^\\s*$|^\".*\"\\s*$|^'.*'\\s*$|\\p{Cc}." (replace "\n" "\t" $value) -}}
+    {{- if and $isMisread (not (has $path (list "secret" "secondSecret" "defaultPassword"))) -}}
+      {{- fail (printf "config.%s reaches the nodes as a variable from a Secret, so it cannot be blank, begin and end with quotes, or have control characters" $path) -}}
     {{- end -}}
+    {{- $_ := set (last $) (printf "WARREN_%s" (regexReplaceAll "([a-z])([A-Z])" $path "${1}_${2}" | replace "." "_" | upper)) $value -}}
+    {{- $_ := unset $section $key -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{/*
-The configuration file for the ConfigMap. By default it keeps its secrets: a pod of an earlier chart that restarts during an upgrade reads
-the new ConfigMap, and has no other source.
-*/}}
+{{/* The configuration file without its secrets, for the ConfigMap. */}}
 {{- define "warren.openConfig" -}}
 {{- $config := include "warren.config" . | fromYaml -}}
-{{- if .Values.secretFiles }}{{ include "warren.takeSecrets" (list $config "" dict) }}{{ end -}}
+{{- include "warren.takeSecrets" (list $config "" dict) -}}
 {{ toYaml $config }}
 {{- end }}
 
@@ -56,7 +56,7 @@ the new ConfigMap, and has no other source.
 {{- define "warren.loginSources" -}}
 {{- $name := include "warren.secret" . -}}
 {{- $pairs := list (list "WARREN_SECRET" "secret") (list "WARREN_DEFAULT_USER" "user") (list "WARREN_DEFAULT_PASSWORD" "password") -}}
-{{- /* Up to release 0.4.0, the command `warren` logs in as the first user, and the manual's commands name these variables. */ -}}
+{{- /* The manual's commands name these variables. */ -}}
 {{- if not .Values.secretFiles }}{{ $pairs = concat $pairs (list (list "WARREN_USER" "user") (list "WARREN_PASSWORD" "password")) }}{{ end -}}
 {{- range $pairs }}
 - {{ dict "variable" (first .) "name" $name "key" (last .) "isCreated" (not $.Values.existingSecret) | toJson }}
@@ -85,12 +85,11 @@ the new ConfigMap, and has no other source.
 {{- end }}
 
 {{/*
-The sources of a pod that runs the command `warren`. It logs in with the cluster's secret. It needs the first user only if its release is at most
-0.4.0, if `env` gives the nodes another secret, or if the secret may be too short for a login, which only a single node accepts.
+The sources of a pod that runs the command `warren`. It logs in with the cluster's secret. It needs the first user only if `env` gives the nodes
+another secret, or if the secret may be too short for a login, which only a single node accepts.
 */}}
 {{- define "warren.clientSources" -}}
-{{- $needsUser := regexMatch "^v?0\\.[1-4]\\b" (toString .Values.image.tag) -}}
-{{- $needsUser = or $needsUser (and .Values.existingSecret (eq (int .Values.replicas) 1)) -}}
+{{- $needsUser := and .Values.existingSecret (eq (int .Values.replicas) 1) -}}
 {{- range .Values.env }}{{ $needsUser = or $needsUser (has .name (list "WARREN_SECRET" "WARREN_SECRET_FILE")) }}{{ end -}}
 {{- range include "warren.loginSources" . | fromYamlArray }}
 {{- if or $needsUser (eq .variable "WARREN_SECRET") }}
