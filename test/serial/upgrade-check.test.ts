@@ -103,8 +103,9 @@ it('refuses an image that cannot open the data, and reads the secret from its fi
     writeFileSync(join(bin, 'warren'), script, { mode: 0o755 });
     return { PATH: [bin, process.env.PATH].join(delimiter) };
   };
-  for (const version of ['0.8.0', `${NEWEST_VERSION - 1}`])
-    expect(await refusalOf({}, imageWith(version))).toMatch(/^refused: A rollback to this image cannot work/);
+  expect(await refusalOf({}, imageWith(`${NEWEST_VERSION - 1}`))).toMatch(
+    /^refused: A rollback to this image cannot work/,
+  );
   expect(await refusalOf({}, imageWith(`${NEWEST_VERSION + 1}`))).toBe('');
 
   const inFile = (secret: string): object => {

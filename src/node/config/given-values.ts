@@ -40,8 +40,8 @@ function isForImage(path: string, environment: Environment): boolean {
 }
 
 /**
- * Variables by which the systemd units replace a default, and yield to the file. Their names lack `WARREN_`, so the units also work with
- * earlier releases.
+ * Variables by which the systemd units replace a default, and yield to the file. Their names lack `WARREN_`, because a
+ * setting's own variable would take precedence.
  */
 const DEFAULT_VARIABLES: Readonly<Record<string, string>> = { stopTimeoutMs: 'DEFAULT_STOP_TIMEOUT_MS' };
 
@@ -96,7 +96,7 @@ function givenValue(
     const advice = text === undefined ? `, or set ${own} in the environment` : '';
     return failed(`${key} contains ${shown}, which is not replaced; write the value itself${advice}`);
   }
-  // Nodes compare the secret, so it is used byte for byte, as in earlier releases.
+  // Nodes compare the secret, so it is used byte for byte.
   const isKept = option.isCompared || typeof given !== 'string' || (text === undefined && !isSecret);
   const read = isKept
     ? succeeded(given)

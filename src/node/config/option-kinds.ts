@@ -14,7 +14,7 @@ export interface Option {
   readonly isSecret?: true;
   /** Whether the value is a URL, which is shown without its login and its query. */
   readonly isUrl?: true;
-  /** Whether nodes compare the value. A variable is then used byte for byte, as in earlier releases. */
+  /** Whether nodes compare the value. A variable is then used byte for byte. */
   readonly isCompared?: true;
   /** The minimum and the maximum of a number. */
   readonly range?: readonly [min: number, max: number];

@@ -128,17 +128,13 @@ async function readNode({ name: own, host }, number) {
     linked: peers.filter(([, , state]) => state === LINK_IS_UP).map(([, peer]) => peer),
     hasLinks: members.length > 1 || /^warren_standby_behind_seconds\{/m.test(metrics),
     clusterName: /^rabbitmq_identity_info\{.*rabbitmq_cluster="([^"]+)"/m.exec(metrics)?.[1],
-    // Undefined in release 0.5.0.
     template: /^warren_pod_info\{.*template="([^"]+)"/m.exec(metrics)?.[1],
   };
 }
 
-/** Returns the newest behaviour version that this image supports. Releases up to 0.8.0 print their number instead; 0.4.0 has version 71. */
-function versionOfImage() {
-  const printed = spawnSync('warren', ['version', '--behaviour'], { encoding: 'utf8' }).stdout?.trim();
-  const [, minor] = /^0\.(\d+)\./.exec(printed) ?? [];
-  return minor === undefined ? Number.parseInt(printed, 10) : 67 + Number(minor);
-}
+/** Returns the newest behaviour version that this image supports. */
+const versionOfImage = () =>
+  Number.parseInt(spawnSync('warren', ['version', '--behaviour'], { encoding: 'utf8' }).stdout, 10);
 
 /** A release cannot open the data of a cluster that has finished a later upgrade. Standbys and nodes without a majority know that, too. */
 async function checkRelease() {
@@ -336,8 +332,7 @@ async function checkLink(node, settings) {
   if (secret === undefined) return console.log('The secret does not exist yet, so it was not checked.');
   const tls = linkTls(settings);
   let answer = await logIn(node, secret, tls);
-  // Release 0.5.0 accepts only the first secret of another node.
-  if (answer.isRejected && second && node.template !== undefined) answer = await logIn(node, second, tls);
+  if (answer.isRejected && second) answer = await logIn(node, second, tls);
   if (answer.isRejected)
     unlinked('it refuses this secret', 'To change the secret, first set the value secondSecret: see kubernetes.md.');
   if (answer.settings === undefined)

@@ -116,13 +116,10 @@ groups:
           summary: "{{ $labels.instance }} has high latency: its event loop delay is {{ $value | humanizeDuration }}"
           description: "It is short of CPU, or overloaded."
 
-      # Nodes before 0.7.0 have only the second metric, which includes streams.
       - alert: WarrenMessagesPileUp
         expr: >-
-          (sum by (namespace, job) (warren_backlog_messages{job="warren"})
-          or sum by (namespace, job) (rabbitmq_queue_messages_ready{job="warren"})) > 100000
-          and (sum by (namespace, job) (deriv(warren_backlog_messages{job="warren"}[30m]))
-          or sum by (namespace, job) (deriv(rabbitmq_queue_messages_ready{job="warren"}[30m]))) > 0
+          sum by (namespace, job) (warren_backlog_messages{job="warren"}) > 100000
+          and sum by (namespace, job) (deriv(warren_backlog_messages{job="warren"}[30m])) > 0
         for: 30m
         labels: { severity: warning }
         annotations:

@@ -270,7 +270,7 @@ A reference such as $(ZONE) means the last variable of that name before it, so a
 {{- if empty $given -}}
 {{ first . }}
 {{- else if ne (len $installed) (len (uniq $installed)) -}}
-{{- /* The chart of 0.5.0 listed a replaced variable twice. A client-side apply that removes one entry removes both, so they stay. */ -}}
+{{- /* An installation can list a replaced variable twice. A client-side apply that removes one entry removes both, so they stay. */ -}}
 {{ concat $own $given | toYaml }}
 {{- else -}}
 {{ toYaml $merged }}
