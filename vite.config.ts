@@ -47,7 +47,13 @@ const libraries: Plugin = {
     const intro = ({ isEntry }: Rolldown.RenderedChunk): string => (isEntry ? VERSION_CHECK : '');
     await build({
       configFile: false,
-      build: { ...bundleOf(LIBRARIES, { format: 'cjs', ...names, intro }), emptyOutDir: false },
+      build: {
+        ...bundleOf(LIBRARIES, { format: 'cjs', ...names, intro }),
+        emptyOutDir: false,
+        license: { fileName: 'commonjs/licences.md' },
+      },
+      // This package is only an ES module.
+      ssr: { noExternal: ['devalue'] },
       plugins: [wrappers],
       logLevel: 'warn',
     });

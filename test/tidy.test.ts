@@ -267,6 +267,8 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
     'node:readline',
     'node:timers',
     'node:url',
+    'devalue',
+    'type-fest',
     '@grpc/',
     '@bufbuild/',
   ],

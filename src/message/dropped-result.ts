@@ -5,12 +5,8 @@ export const droppedResult = (why: string): string => DROPPED + why;
 
 export const tellsOfDroppedResult = (reason: string | undefined): boolean => reason?.startsWith(DROPPED) === true;
 
-/**
- * The prefix of the reason with which a worker acknowledges a job whose handler was aborted but returned normally. The job counts as done.
- */
+/** A worker of 1.1.0 acknowledges a job with this prefix if its handler was aborted but returned normally. The job counts as done. */
 const INCOMPLETE = 'the job may be incomplete: ';
-
-export const incompleteJob = (why: string): string => INCOMPLETE + why;
 
 export const tellsOfIncompleteJob = (reason: string | undefined): boolean => reason?.startsWith(INCOMPLETE) === true;
 

@@ -102,15 +102,6 @@ it('runs jobs while timers are fake', async () => {
   expect(await (await jobs.publish(21)).result()).toBe(42);
 });
 
-it('stores that a job may be incomplete if its handler has returned after the timeout', async () => {
-  const jobs = await warren.jobs('late');
-  jobs.work((_, { signal }) => once(signal, 'abort').then(() => 'half'), { timeoutMs: 10 });
-  const job = await jobs.publish(1);
-  expect(await job.result()).toBe('half');
-  const reason = 'the job may be incomplete: its handler has returned after an abort (timeout after 10 ms)';
-  expect(await job.status()).toMatchObject({ state: 'done', attempts: 1, reason });
-});
-
 describe('a handler that stops its worker', () => {
   const OWN_STOP = 'was called from the handler';
 

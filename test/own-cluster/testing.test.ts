@@ -143,10 +143,8 @@ it('fails only the call that has a bad value', async () => {
 it('checks the options of its start, and refuses calls after its stop', async () => {
   for (const nodes of [0, 2, 1.5, Number.NaN, 'three', {}])
     await expect(startBroker({ nodes } as never)).rejects.toThrow('nodes must be 1 or 3');
-  const warnings = vi.spyOn(console, 'error').mockImplementation(() => {});
-  onTestFinished(() => warnings.mockRestore());
-  const other = await startBroker({ nodes: null, port: 5672 } as never);
-  expect(warnings.mock.calls).toEqual([[expect.stringContaining("startBroker has no option 'port'")]]);
+  await expect(startBroker({ port: 5672 } as never)).rejects.toThrow("startBroker has no option 'port'");
+  const other = await startBroker({ nodes: null } as never);
   await other.advance('364000d');
   await expect(other.advance('2000d')).rejects.toThrow('at most 1000 years');
   await Promise.all([other.advance('0.4ms'), other.reset(), other.stop(), other.stop()]);

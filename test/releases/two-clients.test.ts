@@ -6,15 +6,39 @@ import { connect } from '../../src/client/client.ts';
 import { buildCommit, clientOf, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 
-it(`this client and that of ${PREVIOUS_RELEASE} connect in one process, where they share grpc-js`, async () => {
+it(`this client and that of ${PREVIOUS_RELEASE} take turns at one job, in one process and at a node of that release`, async () => {
   const directory = mkdtempSync(join(tmpdir(), 'warren-builds-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const earlier = await clientOf(buildCommit(directory, PREVIOUS_RELEASE));
-  const cluster = await ServerCluster.start({ nodes: 1 });
+  const program = buildCommit(directory, PREVIOUS_RELEASE);
+  const cluster = await ServerCluster.start({ nodes: 1, program: () => program });
   onTestFinished(() => cluster.stop());
-  for (const open of [connect, earlier.connect]) {
-    const warren = await open(`127.0.0.1:${cluster.nodes[0]!.grpc}`, { timeoutMs: 60_000 });
-    expect(await (await warren.queue('shared')).count()).toMatchObject({ messages: 0 });
-    await warren.close();
+  const open = async (by: typeof connect) => {
+    const warren = await by(`127.0.0.1:${cluster.nodes[0]!.grpc}`, { timeoutMs: 60_000 });
+    onTestFinished(() => warren.close());
+    return warren.jobs('shared', { retryAfterMs: 1 });
+  };
+  const [present, earlier] = [await open(connect), await open((await clientOf(program)).connect)];
+  const job = await present.publish({ cents: 17n }, { key: 'a', delayMs: 1 });
+  const due = new Date(0);
+
+  const seen: unknown[] = [];
+  for (const [turn, jobs] of [present, earlier, present].entries()) {
+    for await (const message of jobs.queue.consume({ prefetch: 1 })) {
+      const steps = { void: undefined, null: null, due, ...(turn > 0 && { later: null }) };
+      const results: unknown[] = [];
+      for (const [name, value] of Object.entries(steps))
+        results.push(await message.step(name, () => (turn === (name === 'later' ? 1 : 0) ? value : 'again')));
+      seen.push([message.json(), message.progress, ...results]);
+      await message.saveProgress({ due, turn });
+      message.retry();
+      break;
+    }
   }
+  expect(seen).toStrictEqual([
+    [{ cents: 17n }, undefined, undefined, null, due],
+    [{ cents: 17 }, { due: due.toJSON(), turn: 0 }, null, null, due.toJSON(), null],
+    [{ cents: 17n }, { due: due.toJSON(), turn: 1 }, undefined, null, due, null],
+  ]);
+  present.work((_, { progress }) => progress);
+  expect(await job.result()).toEqual({ due: due.toJSON(), turn: 2 });
 });

@@ -58,6 +58,7 @@ describe('a value', () => {
     ['Error', new Error('lost')],
     ['body', circle],
     ['NaN', Number.NaN],
+    ["'order.tags[0]'", { order: { tags: [new Set()] } }],
   ])('that is bad fails its publish by name: %s', async (name, body, options) => {
     const error = await queue.publish(body as never, options).catch(thrown => thrown);
     expect(error).toBeInstanceOf(WarrenError);
@@ -102,29 +103,27 @@ describe('a value', () => {
     expect([await message.step('one', () => 1), message.ack()]).toEqual([1, true]);
   });
 
-  it('without an effect gives one warning', async () => {
-    for (const deliveryLimit of [1, 1, 6, 6])
-      await (await warren.queue('limited', { deliveryLimit })).publish({ tags: new Set([1]) }, { delay: 5 } as never);
-    expect(warnings).toEqual([
-      "publish has no option 'delay', but 'delayMs'; the value is ignored",
-      "'tags' in the body is a Set, which JSON turns into {}",
-      expect.stringMatching(/keeps '1' .* instead of '6'.*deliveryLimit/),
-    ]);
+  it('that an existing queue does not take is refused', async () => {
+    await warren.queue('limited', { deliveryLimit: 1 });
+    await expect(warren.queue('limited', { deliveryLimit: 6 })).rejects.toMatchObject({
+      code: 'INEQUIVALENT',
+      message: expect.stringMatching(/keeps .*'1' .* instead of .*'6'.*deliveryLimit/),
+    });
+    await warren.queue('limited');
+    expect(warnings).toEqual([expect.stringContaining('instead of none')]);
   });
 });
 
-it('ignores values that mean "none", with a warning for each', async () => {
-  const told: string[] = [];
-  const one = await client({ onError: ({ message }) => told.push(message.split(' ')[0]!) }, [
-    address(),
-    '',
-    undefined,
-  ] as never);
-  const none = await one.queue('none', { deliveryLimit: Number.NaN, maxBytes: Number.POSITIVE_INFINITY });
-  await none.bind('amq.direct', 'none', '' as never);
-  await none.publish('job', { headers: false as never });
-  expect((await none.consume({ consumerTimeoutMs: Number.POSITIVE_INFINITY }).next()).value?.text()).toBe('job');
-  expect(told).toEqual(['an', 'deliveryLimit', 'maxBytes', 'arguments', 'headers', 'consumerTimeoutMs']);
+it.each<[string, () => unknown]>([
+  ['addresses', () => connect([address(), ''])],
+  ['deliveryLimit', () => warren.queue('none', { deliveryLimit: Number.NaN })],
+  ['maxBytes', () => warren.queue('none', { maxBytes: Number.POSITIVE_INFINITY })],
+  ['arguments', () => queue.bind('amq.direct', 'none', '' as never)],
+  ['headers', () => queue.publish('job', { headers: false as never })],
+  ['consumerTimeoutMs', () => queue.consume({ consumerTimeoutMs: Number.POSITIVE_INFINITY })],
+  ['stackTraces', () => connect(address(), { stackTraces: 'no' as never })],
+])('refuses a value that may mean "none", or be a mistake: %s', async (name, call) => {
+  await expect(Promise.try(call)).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining(name) });
 });
 
 it.each(['queue', 'jobs'] as const)('takes 7d and 7D alike, and asks for a missing unit: %s', async call => {

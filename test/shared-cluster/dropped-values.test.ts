@@ -32,7 +32,7 @@ it('tells deleted, dropped and empty results apart, also after a restore', async
   const jobs = await warren.jobs<keyof typeof ODD_VALUES>('few', { trackMax: 1 });
   const worker = jobs.work(kind => ODD_VALUES[kind]());
   const ids = ['5 kB', 'small', '100 kB', 'nothing'] as const;
-  for (const id of ids) await (await jobs.publish(id, { id })).result();
+  for (const id of ids) await (await jobs.publish(id, { id })).result().catch(() => {});
   await worker.stop();
   await warren.jobs('few', { trackMax: 100 });
   const endOf = async (id: string) => [
@@ -45,7 +45,7 @@ it('tells deleted, dropped and empty results apart, also after a restore', async
   const ends = [
     ['NO_RESULT', 'the result was deleted'],
     [{ id: 'ch_1' }, undefined],
-    [undefined, 'the result is dropped: it has 100000 bytes; at most 65536'],
+    ['NO_RESULT', 'the result is dropped: it has 100000 bytes; at most 65536'],
     [undefined, undefined],
   ];
   await expect.poll(() => Promise.all(ids.map(endOf))).toEqual(ends);
@@ -55,23 +55,35 @@ it('tells deleted, dropped and empty results apart, also after a restore', async
   expect(await Promise.all(ids.map(endOf))).toEqual(ends);
 });
 
-it.concurrent.for(['5 kB', 'cyclic', 'BigInt'] as const)(
+it.concurrent.for(['5 kB', 'cyclic', 'Response'] as const)(
   'runs a step once whose result is %s',
   async (kind, { expect }) => {
     const jobs = await warren.jobs(`step ${kind}`, QUICK);
     const seen: unknown[] = [];
     jobs.work(async (_, { step }) => {
-      seen.push(await step(kind, ODD_VALUES[kind]));
+      const result = await step(kind, ODD_VALUES[kind]);
+      seen.push(Object.keys(result as object));
       throw new Error('down');
     });
     const job = await jobs.publish(1);
     await expect(job.result()).rejects.toThrow(`step '${kind}' has succeeded in an earlier attempt`);
-    expect([seen, (await job.status()).attempts]).toEqual([[ODD_VALUES[kind]()], 2]);
+    expect([seen, (await job.status()).attempts]).toEqual([[Object.keys(ODD_VALUES[kind]() as object)], 2]);
     expect(notices.join()).toContain(`the result of step '${kind}' is dropped`);
   },
 );
 
-it.concurrent.for(['100 kB', 'cyclic', 'BigInt', 'Map', 'Response'] as const)(
+it.concurrent('ends a job that never reads the dropped result of a step', async ({ expect }) => {
+  const jobs = await warren.jobs('unread', QUICK);
+  let charges = 0;
+  jobs.work(async (_, { step, attempt }) => {
+    await step('charge', () => ++charges && ODD_VALUES.cyclic());
+    if (attempt === 1) throw new Error('down');
+    return charges;
+  });
+  expect(await (await jobs.publish(1)).result()).toBe(1);
+});
+
+it.concurrent.for(['100 kB', 'cyclic', 'Response'] as const)(
   'goes on without a progress and a result that are %s',
   async (kind, { expect }) => {
     const queue = await warren.queue(kind, { track: '1h' });
@@ -81,12 +93,14 @@ it.concurrent.for(['100 kB', 'cyclic', 'BigInt', 'Map', 'Response'] as const)(
     await message.saveProgress(ODD_VALUES[kind](), { percent: 50 });
     expect((await queue.status('1')).progress).toMatchObject({ value: 'earlier', percent: 50 });
     expect(message.ack({ result: ODD_VALUES[kind]() as Body })).toBe(true);
-    expect(await queue.result('1')).toBeUndefined();
+    const error = await queue.result('1').catch(thrown => thrown);
     const { state, attempts, reason } = await queue.status('1');
     expect([state, attempts, reason]).toEqual(['done', 1, expect.stringMatching(/^the result is dropped: it /)]);
-    expect(notices).toEqual(
-      expect.arrayContaining([`ack: ${reason}`, `message '1' of queue '${kind}' is done, but ${reason}`]),
-    );
+    expect(error).toMatchObject({
+      code: 'NO_RESULT',
+      message: `message '1' of queue '${kind}' is done, but ${reason}`,
+    });
+    expect(notices).toContain(`ack: ${reason}`);
   },
 );
 

@@ -44,11 +44,10 @@ const NUMBERS: Schema<number> = {
   '~standard': { validate: value => (typeof value === 'number' ? { value } : { issues: [{ message: 'no number' }] }) },
 };
 
-async function listed<Data>(jobs: Jobs<Data>, filter?: Parameters<Jobs['list']>[0]): Promise<ListedJob<Data>[]> {
-  const all: ListedJob<Data>[] = [];
-  for await (const job of jobs.list(filter)) all.push(job);
-  return all;
-}
+const listed = <Data>(
+  jobs: Pick<Jobs<unknown, unknown, unknown, Data>, 'list'>,
+  filter?: Parameters<Jobs['list']>[0],
+): Promise<ListedJob<Data>[]> => Array.fromAsync(jobs.list(filter));
 
 /** Dead-letters all jobs that wait. */
 async function failAll(jobs: Jobs): Promise<void> {
@@ -163,7 +162,7 @@ describe.concurrent('a job', () => {
   it.for([
     [1, 1],
     [2, 2],
-    [7, 3],
+    [3, 3],
   ] as const)('that asks for %i attempts of 3 gets %i', async ([attempts, allowed], { expect }) => {
     const jobs = await warren.jobs(`attempts-${attempts}`, QUICK);
     const ends: unknown[] = [];
@@ -171,7 +170,7 @@ describe.concurrent('a job', () => {
     const job = await jobs.publish(1, { attempts });
     await expect.poll(() => job.status()).toMatchObject({ state: 'failed', attempts: allowed, reason: 'down' });
     expect(ends).toEqual([...Array(allowed - 1).fill(['retried', allowed]), ['failed', allowed]]);
-    expect(noticesOf(jobs.queue.name)).toHaveLength(attempts > 3 ? 1 : 0);
+    expect(noticesOf(jobs.queue.name)).toEqual([]);
   });
 
   it('with one attempt runs again when its worker has lost it', async ({ expect }) => {

@@ -31,10 +31,7 @@ afterAll(async () => {
 });
 
 async function openStream(user = 'guest') {
-  const link = new Link(
-    linkOptions(proxy.address, { user, password: user }, () => {}),
-    new SystemClock(),
-  );
+  const link = new Link(linkOptions(proxy.address, { user, password: user }), new SystemClock());
   const { stream } = await link.open('jobs');
   const answers: JobAnswer[] = [];
   stream.on('data', response => answers.push(...response.answers)).on('error', () => {});

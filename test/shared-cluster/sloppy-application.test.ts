@@ -2,6 +2,7 @@ import { inspect } from 'node:util';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect, PermanentError, WarrenError } from '../../src/client/client.ts';
+import { jsonOf } from '../../src/client/values/json.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { body, CALLS, connectOptions, publishOptions } from '../harness/clients/sloppy-calls.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -36,20 +37,15 @@ const STUMBLES = ['UNAVAILABLE', 'INTERNAL', 'UNKNOWN'];
 const isOversizedStep = ({ name, args: [step] }: Call): boolean =>
   name === 'step' && typeof step === 'string' && step.length > 4_096;
 
-/** A later attempt fails at a step whose result was dropped with a warning. After a cut, the message comes again. */
-const isDroppedStep = ({ name, args: [step] }: Call, warnings: string[]): boolean =>
-  name === 'step' && warnings.some(text => text.includes(`the result of step '${step}' is dropped`));
-
 function bytesOf(value: unknown): string {
   const isRaw = typeof value === 'string' || value instanceof Uint8Array || value instanceof ArrayBuffer;
-  return Buffer.from(isRaw ? (value as string) : JSON.stringify(value)).toString('base64');
+  return Buffer.from(isRaw ? (value as string) : jsonOf('the body', value)).toString('base64');
 }
 
 it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', async seed => {
   const proxy = await startCutProxy(cluster.ports[seed % 3]!.grpc);
   onTestFinished(proxy.close);
-  const warnings: string[] = [];
-  const warren = await connect(proxy.address, { onError: ({ message }) => warnings.push(message) });
+  const warren = await connect(proxy.address, { onError() {} });
   const kept = await warren.queue(`kept-${seed}`);
   const queue = await warren.queue(`abused-${seed}`, { track: '1h' });
   const held = await warren.queue(`held-${seed}`, { track: '1h' });
@@ -78,8 +74,6 @@ it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', as
       await (Object(result).next?.() ?? Object(result).ended);
     } catch (error) {
       if (error instanceof PermanentError && isOversizedStep(call)) expect(error.message).toContain('is not run');
-      else if (error instanceof PermanentError && isDroppedStep(call, warnings))
-        expect(error.message).toContain('its result was dropped');
       else if (!(error instanceof WarrenError) || STUMBLES.includes(error.code)) faults.push(`${text}: ${error}`);
     }
     pending.delete(text);

@@ -59,6 +59,9 @@ test.each(['warren-client', 'warren/client'])('%s', async name => {
     bodies.pop();
     if (bodies.length === 0) break;
   }
+  await jobs.publish({ id: 1n });
+  const message = (await jobs.consume().next()).value;
+  expect([message.json(), await message.step('load', () => new Map([[1n, new Date(0)]]))]).toEqual([{ id: 1n }, new Map([[1n, new Date(0)]])]);
   await expect(warren.existingQueue('missing').publish('x')).rejects.toBeInstanceOf(WarrenError);
   await warren.close();
 }, 120000);`;
@@ -68,6 +71,7 @@ import { connect, type Queue } from 'warren-client';
 export { WarrenError } from 'warren/client';
 export { startBroker } from 'warren/testing';
 export const jobs: Promise<Queue> = connect('localhost').then(warren => warren.queue('jobs'));
+void connect('localhost').then(async warren => (await warren.jobs<{ due: Date }>('a')).work(({ due }) => due.trim()));
 // @ts-expect-error: an address is a string.
 void connect(7672);`;
 

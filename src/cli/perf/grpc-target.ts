@@ -80,7 +80,7 @@ export class GrpcTarget implements Target {
       onState: (state: string, reason?: Error) => state === 'reconnecting' && lost?.(String(reason?.message)),
     };
     const hosts = this.#urls.map(({ host }) => host);
-    const options = linkOptions(hosts, given, () => {});
+    const options = linkOptions(hosts, given);
     // `connect` would begin with a random address.
     const link = new Link({ ...options, first }, new SystemClock());
     const connection = new Warren(new Broker(link));

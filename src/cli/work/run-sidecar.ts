@@ -50,6 +50,6 @@ async function linkFor(flags: ReadonlyMap<string, string>): Promise<Link> {
     onError: ({ message }: WarrenError) => complain(message),
   };
   const hosts = addresses.map(address => address.replace(TLS_SCHEME, ''));
-  const options = linkOptions(hosts, checked<ConnectOptions>('work', given, CONNECT), complain);
+  const options = linkOptions(hosts, checked<ConnectOptions>('work', given, CONNECT));
   return new Link(options, new SystemClock());
 }

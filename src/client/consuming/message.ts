@@ -6,12 +6,23 @@ import { RUN_HEADER } from '../../message/job-way.ts';
 import { PROGRESS, Progress } from '../job-state/progress.ts';
 import { withoutHandOuts } from '../link/event-loop.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
-import { nullForNaN } from '../values/bodies.ts';
+import type { AsSaved } from '../values/arriving-types.ts';
 import { reasonOf, stacksOf } from '../values/causes.ts';
-import { anything, between, type Checks, callback, checked, flag, text, type Warn } from '../values/checks.ts';
+import {
+  anything,
+  between,
+  type Checks,
+  callback,
+  checked,
+  flag,
+  noOptions,
+  text,
+  type Warn,
+} from '../values/checks.ts';
 import { invalid, messageOf, WarrenError } from '../values/errors.ts';
 import { fromFields, type Value } from '../values/fields.ts';
-import { type Body, delay, messageWith } from '../values/outgoing.ts';
+import { jsonOf, parseJson } from '../values/json.ts';
+import { type Body, delay, JSON_TYPE, messageWith } from '../values/outgoing.ts';
 import type { Hold } from './hold.ts';
 import type { Settled } from './settlements.ts';
 
@@ -106,20 +117,21 @@ export class Message {
     return Buffer.from(buffer, byteOffset, length).toString();
   }
 
-  /** Parses the body as JSON; throws a `SyntaxError` if it is invalid. */
+  /** Parses the body as JSON, in which an integer that a `number` cannot hold becomes a `bigint`. Throws a `SyntaxError` if it is invalid. */
   json<Value = unknown>(): Value {
-    return JSON.parse(this.text()) as Value;
+    return parseJson(this.text()) as Value;
   }
 
   /**
    * Acknowledges the message, which removes it from its queue. If the queue records job states (its option `track`), it stores `result`,
-   * which `Queue.result` returns. A result that is above 64 KiB, or cannot be written as JSON, is dropped with a warning.
+   * which `Queue.result` returns. A result that is above 64 KiB, or that JSON would destroy, is dropped with a warning, and
+   * `Queue.result` rejects.
    */
   ack(options?: { readonly result?: Body }): boolean {
     if (options === undefined) return this.#settle(ACKNOWLEDGED);
     checked('ack', options, ACK, this.#warn);
     // Unlike other options, a result can be null.
-    const settled = acknowledgement(options?.result, this.#warn);
+    const settled = acknowledgement(options?.result);
     if (settled.reason !== '') this.#warn(`ack: ${settled.reason}`);
     return this.#settle(settled);
   }
@@ -162,7 +174,7 @@ export class Message {
   }
 
   /**
-   * Saves a checkpoint of at most 4 KiB as JSON, and restarts the acknowledgement timeout. If this attempt fails, the next one finds the
+   * Saves a checkpoint of at most 4 KiB, and restarts the acknowledgement timeout. If this attempt fails, the next one finds the
    * value in `progress`. `percent`, from 0 to 100, is shown to operators. A value that cannot be saved causes a warning, not an error.
    */
   saveProgress(progress: unknown, options?: { readonly percent?: number }): Promise<void> {
@@ -173,27 +185,28 @@ export class Message {
   }
 
   async #saveProgress(progress: unknown, options: unknown): Promise<void> {
-    const { percent } = checked<{ percent?: number }>('saveProgress', options, SAVE, this.#warn);
+    const { percent } = checked<{ percent?: number }>('saveProgress', options, SAVE);
     return this.#progressed.save(progress, percent);
   }
 
   /**
    * Runs a named part of the job and saves its result, so that a later attempt skips that part and gets the saved result. An interrupted
-   * step runs again, so make it idempotent, for example with `stepKey`. Throws if the message is already settled or requeued. Throws a
-   * `PermanentError` if an earlier attempt could not save the step's result, or if the job's saved steps and progress have reached their
-   * limit of 4 KiB.
+   * step runs again, so make it idempotent, for example with `stepKey`. Each attempt gets the same copy of the result (see `AsSaved`).
+   * If the result cannot be saved, a later attempt gets a value that throws a `PermanentError` when it is read. Throws if the message is
+   * already settled or requeued, and a `PermanentError` if the saved steps and progress have reached their limit of 4 KiB.
    */
-  step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result> {
+  step<Result>(name: string, run: () => Result | Promise<Result>, ...none: []): Promise<AsSaved<Result>> {
     // If an unawaited step fails, a warning is printed. The warning includes the job's id, because the job may still be acknowledged as
     // done.
     const error = ({ message }: WarrenError): void => {
       const id = this.messageId ?? this.correlationId;
       this.#warn(`${id === undefined ? `delivery ${this.#hold.number}` : `job '${printable(id)}'`}: ${message}`);
     };
-    return mayBeUnawaited('step', this.#step(name, run), { error });
+    return mayBeUnawaited('step', this.#step(name, run, none), { error }) as Promise<AsSaved<Result>>;
   }
 
-  async #step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result> {
+  async #step(name: string, run: () => unknown, none: []): Promise<unknown> {
+    noOptions('step', none);
     const [given, begin] = [text('the name of a step', name), callback<typeof run>('run', run)];
     return this.#progressed.step(given, async () => {
       // Another attempt may be running this step. Only the queue knows, and it accepts progress only from the job's holder.
@@ -315,10 +328,13 @@ export class Message {
 export const withoutResult = (why: string): Settled => ({ ...ACKNOWLEDGED, reason: reasonOf(droppedResult(why)) });
 
 /** An acknowledgement with the result, if that can be stored. An error would repeat a job that has done its work. */
-export function acknowledgement(value: unknown, warn: Warn): Settled {
+export function acknowledgement(value: unknown): Settled {
   if (value === undefined) return ACKNOWLEDGED;
   try {
-    const result = messageWith('the result', nullForNaN('the result', value as Body, warn), warn);
+    // UTF-8 cannot hold half of a surrogate pair, but JSON can.
+    const isIllFormed = typeof value === 'string' && !value.isWellFormed();
+    const result = messageWith('the result', isIllFormed ? jsonOf('the result', value) : (value as Body));
+    if (isIllFormed) result.contentType = JSON_TYPE;
     const reason = oversizedResult(result.body.length);
     return reason === undefined ? { how: 'ack', pauseMs: 0, reason: '', result } : { ...ACKNOWLEDGED, reason };
   } catch (error) {

@@ -4,9 +4,10 @@ import { printable } from '../../lib/printable.ts';
 import { tellsOfDroppedResult } from '../../message/dropped-result.ts';
 import { type Link, pathOf } from '../link/link.ts';
 import { WarrenError } from '../values/errors.ts';
+import { parseJson } from '../values/json.ts';
 import { JSON_TYPE } from '../values/outgoing.ts';
 import type { JobQuestions } from './job-questions.ts';
-import { progressIn } from './progress.ts';
+import { progressIn } from './progress-text.ts';
 
 /** The state of a job or message, as recorded by a job queue or a queue with the option `track` (docs/use/job-state.md). */
 export interface MessageState {
@@ -45,8 +46,8 @@ export interface MessageState {
   /** The name of the client that is processing the message, or that made the last attempt. It is undefined if there is none. */
   readonly worker: string | undefined;
   /**
-   * The reason that a consumer gave for the last failure, if any. In the state `done`, this field is a warning instead: why the job's
-   * result was not stored, or that the job may be incomplete.
+   * The reason that a consumer gave for the last failure, if any. In the state `done`, it says instead why the job's result was not
+   * stored.
    */
   readonly reason: string | undefined;
   /**
@@ -119,7 +120,10 @@ export async function* watchMessage(
   const changed = (answered: JobState): void => {
     // Each repetition of the question begins with the present state.
     const state = { ...stateIn(answered), trackedSince: undefined };
-    const text = JSON.stringify(state);
+    const text = JSON.stringify({
+      ...state,
+      progress: state.progress && { ...state.progress, value: answered.progress?.text },
+    });
     if (text !== last && unread.push(state) > UNREAD_MAX) unread.shift();
     last = text;
     news.resolve();
@@ -151,19 +155,15 @@ export async function* watchMessage(
 
 /** Waits until the message has ended. */
 export async function messageResult(
-  { questions, link }: { readonly questions: JobQuestions; readonly link: Link },
+  questions: JobQuestions,
   queue: string,
   id: string,
   signal?: AbortSignal,
 ): Promise<unknown> {
   const answer = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
   const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
-  if (state === 'done' && result === undefined && tellsOfDroppedResult(reason)) {
-    link.notices.error(
-      new WarrenError('WARNING', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`),
-    );
-    return undefined;
-  }
+  if (state === 'done' && result === undefined && tellsOfDroppedResult(reason))
+    throw new WarrenError('NO_RESULT', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`);
   if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsed(result);
   const cause = state === 'done' ? 'its result is no longer known' : reason;
   const why = cause === undefined ? '' : `: ${cause}`;
@@ -174,7 +174,7 @@ export async function messageResult(
 function parsed({ body, contentType }: JobResult): unknown {
   const bytes = Buffer.from(body);
   const isJson = contentType.replace(/;.*/s, '').trim().toLowerCase() === JSON_TYPE;
-  if (isUtf8(bytes)) return isJson ? JSON.parse(bytes.toString()) : bytes.toString();
+  if (isUtf8(bytes)) return isJson ? parseJson(bytes.toString()) : bytes.toString();
   if (isJson) throw new SyntaxError('the result has the content type of JSON, but is not UTF-8');
   return bytes;
 }

@@ -1,6 +1,7 @@
 import { KEY_HEADER } from '../../message/job-way.ts';
 import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts';
 import { PROGRESS } from '../job-state/progress.ts';
+import type { AsSaved } from '../values/arriving-types.ts';
 import { checked } from '../values/checks.ts';
 import { markClass, messageOf } from '../values/errors.ts';
 import type { Value } from '../values/fields.ts';
@@ -33,21 +34,23 @@ export interface Job {
   readonly headers: Readonly<Record<string, Value>>;
   /**
    * A signal to stop working on the job. It is aborted when the worker's `timeoutMs` has passed, when the job is cancelled, when `stop`
-   * reaches its timeout, or when the worker has lost contact with the cluster and another worker may get the job.
+   * reaches its timeout, or when the worker has lost contact with the cluster and another worker may get the job. A handler that
+   * has read it, and returns after an abort, has not succeeded.
    */
   readonly signal: AbortSignal;
   /** The value that this or an earlier attempt has last saved with `saveProgress`. It is undefined if there is none. */
   readonly progress: unknown;
   /**
-   * Saves a checkpoint of at most 4 KiB as JSON, for this job. The next attempt finds it in `progress`, and `JobHandle.status` returns it.
+   * Saves a checkpoint of at most 4 KiB for this job. The next attempt finds it in `progress`, and `JobHandle.status` returns it.
    * `percent`, from 0 to 100, is shown to operators.
    */
   saveProgress(progress: unknown, options?: { readonly percent?: number }): Promise<void>;
   /**
-   * Runs a named part of the job and saves its result as JSON, so that a later attempt skips that part and gets the saved result. An
-   * interrupted step runs again. Throws if this attempt has already ended.
+   * Runs a named part of the job and saves its result, so that a later attempt skips that part. Each attempt gets the same copy of the
+   * result, in which dates, bytes, `bigint`, maps and sets survive. An interrupted step runs again.
+   * Throws if this attempt has already ended.
    */
-  step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result>;
+  step<Result>(name: string, run: () => Result | Promise<Result>): Promise<AsSaved<Result>>;
 }
 
 /** Throw this error from a handler to choose the delay before the next attempt: `new RetryError({ afterMs: 60_000 })`. */
@@ -128,5 +131,5 @@ export class Attempt implements Job {
 
   // `saveProgress` and `step` are bound, because handlers take the job apart: `(data, { step }) => ...`.
   readonly saveProgress: Job['saveProgress'] = (progress, options) => this.#message.saveProgress(progress, options);
-  readonly step: Job['step'] = (name, run) => this.#message.step(name, run);
+  readonly step: Job['step'] = (...call) => this.#message.step(...call);
 }

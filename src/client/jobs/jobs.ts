@@ -8,14 +8,15 @@ import { pathOf } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import type { Broker } from '../queues/broker.ts';
 import { Queue, WAIT, type WaitOptions } from '../queues/queue.ts';
-import { type Checks, callback, checked, milliseconds, nonEmptyText, shortText } from '../values/checks.ts';
+import type { AsJson } from '../values/arriving-types.ts';
+import { type Checks, callback, checked, milliseconds, nonEmptyText, noOptions, shortText } from '../values/checks.ts';
 import { closed, invalid } from '../values/errors.ts';
 import { JSON_TYPE, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import { inSpan } from '../values/tracing.ts';
 import { CheckedPublishes } from './checked-publishes.ts';
 import { ID_HEADER, type Job } from './job.ts';
 import { jsonOfData, parsedData } from './job-data.ts';
-import type { Declaration, EffectiveArguments } from './job-declaration.ts';
+import { type Declaration, declareJobQueue, type EffectiveArguments } from './job-declaration.ts';
 import {
   type JobCounts,
   type JobFilter,
@@ -111,15 +112,15 @@ export class JobHandle<Result = unknown> {
 
   /**
    * Waits until the job is done, and returns its handler's return value. Rejects with `NO_RESULT` if the job has failed with no retry left,
-   * was cancelled, or is unknown.
+   * was cancelled or is unknown, or if the return value could not be stored.
    */
-  async result(options?: WaitOptions): Promise<Result> {
-    return (await this.#queue.result(this.id, checked<WaitOptions>('result', options, WAIT))) as Result;
+  async result(options?: WaitOptions): Promise<AsJson<Result>> {
+    return (await this.#queue.result(this.id, checked<WaitOptions>('result', options, WAIT))) as AsJson<Result>;
   }
 
   /** Returns the current state of the job. */
-  status(): Promise<MessageState> {
-    return this.#queue.status(this.id);
+  status(...none: []): Promise<MessageState> {
+    return this.#queue.status(this.id, ...none);
   }
 
   /** Yields the job's current state, and then each change until the job has ended: `for await (const state of job.watch())`. */
@@ -128,28 +129,30 @@ export class JobHandle<Result = unknown> {
   }
 
   /** Cancels the job, and returns its new state. No further attempt starts, and the `signal` of a running attempt is aborted. */
-  cancel(): Promise<MessageState> {
-    return this.#queue.cancel(this.id);
+  cancel(...none: []): Promise<MessageState> {
+    return this.#queue.cancel(this.id, ...none);
   }
 }
 
 /**
- * A job queue, as `Warren.jobs` returns it. `publish` takes data of the type `Input`; handlers get `Data`, and return `Result`. `Input`
- * differs from `Data` only if a schema transforms the data.
+ * A job queue, as `Warren.jobs` returns it. `publish` takes data of the type `Input`, which differs from `Data` only if a schema transforms the
+ * data. Handlers get `Handled`, which is the schema's output, or else `Data` as it arrives in JSON. They return `Result`.
  */
-export class Jobs<Data = unknown, Result = unknown, Input = Data> {
+export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJson<Data>> {
   /** The queue that stores the jobs. Use it to purge the jobs, or to bind the queue to an exchange. */
   readonly queue: Queue;
   /** The dead-letter queue `NAME.failed`. Use it to purge the failed jobs. */
   readonly failed: Queue;
-  readonly #routes: JobQueueRoutes<Data>;
+  readonly #routes: JobQueueRoutes<Handled>;
   readonly #broker: Broker;
   readonly #arguments: EffectiveArguments;
   readonly #workerWarning: string | undefined;
-  readonly #schema: Schema<unknown, Data> | undefined;
+  readonly #schema: Schema<unknown, Handled> | undefined;
   readonly #checked: CheckedPublishes;
+  /** Set while the queue's settings are read again. Further publishes wait for it, and so keep their order. */
+  #reading: Promise<void> | undefined;
 
-  constructor(broker: Broker, name: string, declared: Declaration, schema: Schema<unknown, Data> | undefined) {
+  constructor(broker: Broker, name: string, declared: Declaration, schema: Schema<unknown, Handled> | undefined) {
     this.queue = new Queue(broker, name);
     this.failed = new Queue(broker, failedQueueOf(name));
     this.#routes = new JobQueueRoutes(broker.link, name, schema);
@@ -168,12 +171,31 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
     return mayBeUnawaited('publish', this.#publish(data, options), this.#broker.link.notices);
   }
 
-  async #publish(data: Input, options?: JobOptions): Promise<JobHandle<Result>> {
-    const given = checked<JobOptions>('publish', options, JOB);
+  #publish(data: Input, options?: JobOptions): Promise<JobHandle<Result>> {
+    try {
+      const given = checked<JobOptions>('publish', options, JOB);
+      const body = jsonOfData(data);
+      // Another program may have raised the queue's limit since this one has declared it.
+      if ((given.attempts ?? 0) > attemptsOf(this.#arguments)) this.#reading ??= this.#readArguments();
+      if (this.#reading === undefined) return this.#send(body, given);
+      const copy = { ...given, headers: { ...given.headers } };
+      return this.#broker.beforeClose(this.#reading.then(() => this.#send(body, copy)));
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async #readArguments(): Promise<void> {
+    // If no node answers, the known limit decides.
+    const declared = await declareJobQueue(this.#broker.link, this.queue.name, {}).catch(() => undefined);
+    Object.assign(this.#arguments, declared?.effective);
+    this.#reading = undefined;
+  }
+
+  async #send(body: string, given: JobOptions): Promise<JobHandle<Result>> {
     const { key, id = key ?? randomUUID(), name: type, delayMs, group, priority, signal } = given;
     const isKeyed = key !== undefined;
     if (isKeyed && given.id !== undefined) throw invalid('a job has either an id or a key');
-    const body = jsonOfData(data);
     const headers = this.#headersOf(given);
     const { name } = this.queue;
     let isDuplicate = false;
@@ -201,7 +223,8 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
   }
 
   /** Returns the handle of a job that was published earlier, by its id. It does not check that the job exists. */
-  job(id: string): JobHandle<Result> {
+  job(id: string, ...none: []): JobHandle<Result> {
+    noOptions('job', none);
     return new JobHandle(this.queue, nonEmptyText('id', id));
   }
 
@@ -209,11 +232,11 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
    * Starts a worker that calls the handler for each job. If the handler returns, the job is done, and the return value is its result. If
    * the handler throws, the job is retried.
    */
-  work(handler: (data: Data, job: Job) => Result | PromiseLike<Result>, options?: WorkOptions<Data>): Worker {
+  work(handler: (data: Handled, job: Job) => Result | PromiseLike<Result>, options?: WorkOptions<Handled>): Worker {
     callback('the handler', handler);
     if (this.#broker.link.isClosed) throw closed();
     if (this.#workerWarning) this.#broker.link.notices.warn(this.#workerWarning);
-    return new Worker(this.#broker, this.queue.name, (data, job) => handler(data as Data, job), {
+    return new Worker(this.#broker, this.queue.name, (data, job) => handler(data as Handled, job), {
       ...checked<WorkOptions>('work', options, WORK),
       arguments: this.#arguments,
       schema: this.#schema,
@@ -227,14 +250,14 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
    * minute later. `data` is undefined if the job's data is not JSON, or does not match the schema.
    */
   workFailed(
-    handler: (data: Data | undefined, job: Job & { readonly reason: string }) => unknown,
+    handler: (data: Handled | undefined, job: Job & { readonly reason: string }) => unknown,
     options?: { readonly concurrency?: number; readonly timeoutMs?: number },
   ): Worker {
     callback('the handler', handler);
     if (this.#broker.link.isClosed) throw closed();
     const handle = (data: unknown, job: Job): unknown => {
       const { 'x-failure-reason': given, 'x-last-death-reason': cause } = job.headers;
-      return handler(data as Data | undefined, Object.assign(job, { reason: String(given ?? cause ?? '') }));
+      return handler(data as Handled | undefined, Object.assign(job, { reason: String(given ?? cause ?? '') }));
     };
     return new Worker(this.#broker, this.failed.name, handle, {
       ...checked<Pick<WorkOptions, keyof typeof WORK_FAILED>>('workFailed', options, WORK_FAILED),
@@ -245,8 +268,8 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
   }
 
   /** Returns the numbers of jobs by state, and whether the queue is paused. The call does not get slower as the queue grows. */
-  counts(): Promise<JobCounts> {
-    return this.#routes.counts();
+  counts(...none: []): Promise<JobCounts> {
+    return this.#routes.counts(none);
   }
 
   /**
@@ -254,7 +277,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
    * are done are listed only if the queue keeps a history of its past messages (`x-history-max-age`). A job whose state changes during the
    * listing can be missed or seen twice.
    */
-  list(filter?: JobFilter): AsyncIterable<ListedJob<Data>> {
+  list(filter?: JobFilter): AsyncIterable<ListedJob<Handled>> {
     return this.#routes.list(filter);
   }
 
@@ -267,27 +290,29 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
   }
 
   /** Stops the deliveries to all workers of the queue until `resume`. Running jobs go on, and the queue still accepts new ones. */
-  pause(): Promise<void> {
-    return mayBeUnawaited('pause', this.#routes.pause(true), this.#broker.link.notices);
+  pause(...none: []): Promise<void> {
+    return mayBeUnawaited('pause', this.#routes.pause(true, none), this.#broker.link.notices);
   }
 
   /** Resumes the deliveries of a paused queue, even if an operator has paused it. */
-  resume(): Promise<void> {
-    return mayBeUnawaited('resume', this.#routes.pause(false), this.#broker.link.notices);
+  resume(...none: []): Promise<void> {
+    return mayBeUnawaited('resume', this.#routes.pause(false, none), this.#broker.link.notices);
   }
 
   /**
    * Creates or updates a named schedule, by which the cluster publishes a job with this data repeatedly until `unschedule`. It is safe to
    * call at each start of your program; a schedule that an operator has paused stays paused.
    */
-  schedule(name: string, times: ScheduleOptions, data: Input): Promise<void> {
-    return mayBeUnawaited('schedule', this.#schedule(name, times, data), this.#broker.link.notices);
+  schedule(name: string, times: ScheduleOptions, data: Input, ...none: []): Promise<void> {
+    return mayBeUnawaited('schedule', this.#schedule(name, times, data, none), this.#broker.link.notices);
   }
 
-  async #schedule(name: string, times: ScheduleOptions, data: Input): Promise<void> {
+  async #schedule(name: string, times: ScheduleOptions, data: Input, none: []): Promise<void> {
+    noOptions('the job of a schedule', none);
     const { link } = this.#broker;
     const path = this.#schedulePath(name);
     const { id, name: type, ...when } = checked('schedule', times, SCHEDULE) as ScheduleOptions;
+    if (when.zone !== undefined && when.cron === undefined) throw invalid('zone has no effect without cron');
     const value = {
       ...when,
       ...(id && { 'id-header': RUN_HEADER }),
@@ -328,22 +353,21 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data> {
     if (id !== undefined) headers[ID_HEADER] = id;
     if (id !== undefined && idHeader !== 'message-id') headers[idHeader] = id;
     if (group !== undefined && groupHeader !== undefined) headers[groupHeader] = group;
-    else if (group !== undefined) this.#warnOf('group', 'groupHeader');
-    if (priority && !maxPriority && type !== 'quorum') this.#warnOf('priority', 'maxPriority');
+    else if (group !== undefined) this.#refuse('group', 'groupHeader');
+    if (priority && !maxPriority && type !== 'quorum') this.#refuse('priority', 'maxPriority');
     return headers;
   }
 
   #checkAttempts(attempts: number): void {
     const { warn } = this.#broker.link.notices;
     const [name, allowed] = [this.queue.name, attemptsOf(this.#arguments)];
-    if (attempts > allowed) warn(`a job asks for ${attempts} attempts, but queue '${name}' allows only ${allowed}`);
+    if (attempts > allowed)
+      throw invalid(`a job asks for ${attempts} attempts, but queue '${name}' allows only ${allowed}`);
     if (attempts === 1 && allowed > 1 && this.#arguments['x-circuit-breaker'] !== undefined)
       warn(`a job with one attempt cannot open the circuit of queue '${name}', and fails in an outage`);
   }
 
-  #warnOf(option: string, needed: string): void {
-    this.#broker.link.notices.warn(
-      `${option} has no effect, because queue '${this.queue.name}' was created without ${needed}`,
-    );
+  #refuse(option: string, needed: string): never {
+    throw invalid(`${option} has no effect, because queue '${this.queue.name}' was created without ${needed}`);
   }
 }

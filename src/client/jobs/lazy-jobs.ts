@@ -10,12 +10,14 @@ import { afterRunning } from '../link/event-loop.ts';
 import { type Declaring, Link } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import { Broker } from '../queues/broker.ts';
+import type { AsJson } from '../values/arriving-types.ts';
 import { checked, nonEmptyText, record } from '../values/checks.ts';
 import type { WarrenError } from '../values/errors.ts';
 import type { Job } from './job.ts';
 import { jsonOfData, parsedData } from './job-data.ts';
 import { type Declaration, declareJobQueue, JOBS, type JobsOptions } from './job-declaration.ts';
 import { JOB, type JobHandle, type JobOptions, Jobs, type ScheduleOptions } from './jobs.ts';
+import type { Schema } from './schema.ts';
 import type { Worker, WorkOptions } from './worker.ts';
 
 /** The options of `lazyJobs`: those of `Warren.jobs`, and those of `connect`. */
@@ -24,16 +26,24 @@ export interface LazyJobsOptions<Data = unknown, Input = Data> extends JobsOptio
   readonly connection?: ConnectOptions;
 }
 
+type Addresses = string | readonly string[] | undefined;
+
 /**
  * Returns a job queue with its own connection, which a web application can keep in a module-level variable. The first method call connects
  * and declares the queue. A failed call does not affect later calls. Invalid addresses or options are reported by each method call, not by
  * `lazyJobs`, so a build can import the module without any configuration.
  */
 export function lazyJobs<Data = unknown, Result = unknown, Input = Data>(
-  addresses: string | readonly string[] | undefined,
+  addresses: Addresses,
+  name: string,
+  options: LazyJobsOptions<Data, Input> & { readonly schema: Schema<Input, Data> },
+): LazyJobs<Data, Result, Input, Data>;
+export function lazyJobs<Data = unknown, Result = unknown, Input = Data>(
+  addresses: Addresses,
   name: string,
   options?: LazyJobsOptions<Data, Input>,
-): LazyJobs<Data, Result, Input> {
+): LazyJobs<Data, Result, Input>;
+export function lazyJobs(addresses: Addresses, name: string, options?: LazyJobsOptions): LazyJobs {
   const queue = nonEmptyText('name', name);
   const declaration: Declaration = { effective: {}, workerWarning: undefined };
   let settings: JobsOptions = {};
@@ -41,30 +51,32 @@ export function lazyJobs<Data = unknown, Result = unknown, Input = Data>(
     const { effective, workerWarning } = await declareJobQueue(link, queue, settings);
     Object.assign(declaration, { effective: Object.assign(declaration.effective, effective), workerWarning });
   };
-  const warnings: string[] = [];
-  const warn = (text: string): void => void warnings.push(text);
   let broker: Broker;
   try {
     const { connection, ...others } = checked<LazyJobsOptions>('lazyJobs', options, { ...JOBS, connection: record });
-    const given = checked<ConnectOptions>('connect', connection, CONNECT, warn);
+    const given = checked<ConnectOptions>('connect', connection, CONNECT);
     settings = others;
     broker = new Broker(
-      new Link({ ...linkOptions(addresses, given, warn), prepare: declare }, new SystemClock()),
+      new Link({ ...linkOptions(addresses, given), prepare: declare }, new SystemClock()),
       given.otel,
     );
   } catch (error) {
     const onError = options?.connection?.onError;
     const listeners = typeof onError === 'function' ? { onError } : {};
     broker = new Broker(
-      new Link({ ...linkOptions('unused', listeners, warn), invalid: error as WarrenError }, new SystemClock()),
+      new Link({ ...linkOptions('unused', listeners), invalid: error as WarrenError }, new SystemClock()),
     );
   }
-  for (const text of warnings) broker.link.notices.warn(text);
   return new LazyJobs(broker, queue, declaration, options?.schema, declare);
 }
 
 /** A job queue with a connection of its own, as `lazyJobs` returns it. */
-export class LazyJobs<Data = unknown, Result = unknown, Input = Data> extends Jobs<Data, Result, Input> {
+export class LazyJobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJson<Data>> extends Jobs<
+  Data,
+  Result,
+  Input,
+  Handled
+> {
   readonly #broker: Broker;
   /** The queue's settings, which are filled in when it is declared. A method that needs them must wait for the connection first. */
   readonly #declaration: Declaration;
@@ -75,7 +87,7 @@ export class LazyJobs<Data = unknown, Result = unknown, Input = Data> extends Jo
     broker: Broker,
     name: string,
     declaration: Declaration,
-    schema: JobsOptions<Data, unknown>['schema'],
+    schema: Schema<unknown, Handled> | undefined,
     declare: (link: Declaring) => Promise<void>,
   ) {
     super(broker, name, declaration, schema);
@@ -128,7 +140,10 @@ export class LazyJobs<Data = unknown, Result = unknown, Input = Data> extends Jo
   }
 
   /** Starts a worker, as `Jobs.work` does. If no node is reachable, the worker keeps trying to connect, without a timeout. */
-  override work(handler: (data: Data, job: Job) => Result | PromiseLike<Result>, options?: WorkOptions<Data>): Worker {
+  override work(
+    handler: (data: Handled, job: Job) => Result | PromiseLike<Result>,
+    options?: WorkOptions<Handled>,
+  ): Worker {
     const worker = super.work(handler, options);
     const { link } = this.#broker;
     const warn = (): unknown => this.#declaration.workerWarning && link.notices.warn(this.#declaration.workerWarning);
@@ -138,9 +153,9 @@ export class LazyJobs<Data = unknown, Result = unknown, Input = Data> extends Jo
   }
 
   /** Creates or updates a named schedule, as `Jobs.schedule` does. */
-  override schedule(name: string, times: ScheduleOptions, data: Input): Promise<void> {
+  override schedule(name: string, times: ScheduleOptions, data: Input, ...none: []): Promise<void> {
     const { link } = this.#broker;
-    const scheduled = link.connection(link.timeoutMs).then(() => super.schedule(name, times, data));
+    const scheduled = link.connection(link.timeoutMs).then(() => super.schedule(name, times, data, ...none));
     return mayBeUnawaited('schedule', scheduled, link.notices);
   }
 

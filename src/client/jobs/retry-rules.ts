@@ -10,7 +10,7 @@ import type { Value } from '../values/fields.ts';
 /** The options of `Jobs.publish` for the retries of one job. */
 export interface RetryRules {
   /**
-   * The maximum number of attempts for this job. It has an effect only if it is below the queue's `attempts`, and only when the handler
+   * The maximum number of attempts for this job. It must not be above the queue's `attempts`, and counts only when the handler
    * throws. If the worker crashes instead, the job runs again up to the queue's limit.
    */
   readonly attempts?: number;

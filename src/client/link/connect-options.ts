@@ -7,14 +7,12 @@ import {
   checked,
   flag,
   milliseconds,
-  orNone,
   record,
   refuse,
   shortText,
   textUpTo,
-  type Warn,
 } from '../values/checks.ts';
-import { invalid, messageOf } from '../values/errors.ts';
+import { invalid } from '../values/errors.ts';
 import { type OpenTelemetry, openTelemetry } from '../values/tracing.ts';
 import { PORT, TLS_PORT, type TlsOptions } from './dial.ts';
 import type { LinkOptions } from './link.ts';
@@ -82,16 +80,6 @@ const clientName: Check<string> = (name, value) =>
 const pem: Check<string | Uint8Array> = (name, value) =>
   typeof value === 'string' ? value : (bytesIn(value) ?? refuse(`tls.${name}`, 'the content of a PEM file', value));
 
-/** Release 1.0.0 ignores this option and sends no traces, so a bad value must not throw. */
-const stackTraces: Checks<ConnectOptions>['stackTraces'] = (name, value, warn) => {
-  try {
-    return flag(name, value);
-  } catch (error) {
-    warn?.(`${messageOf(error)}; no stack traces are sent`);
-    return false;
-  }
-};
-
 const TLS: Checks<TlsOptions> = { ca: pem, cert: pem, key: pem, serverName: ascii };
 
 export const CONNECT: Checks<ConnectOptions> = {
@@ -102,9 +90,9 @@ export const CONNECT: Checks<ConnectOptions> = {
   name: clientName,
   release: shortText,
   tls: (name, value) => (typeof value === 'object' ? record<TlsOptions>(name, value) : flag(name, value)),
-  timeoutMs: orNone(milliseconds(Number.POSITIVE_INFINITY)),
+  timeoutMs: milliseconds(Number.POSITIVE_INFINITY),
   otel: openTelemetry,
-  stackTraces,
+  stackTraces: flag,
   onState: callback,
   onError: callback,
 };
@@ -122,13 +110,17 @@ function withPort(address: unknown, port: number): string {
   throw invalid(`an address is a host, or host:port; user and password belong to the options: ${usage}`);
 }
 
-export function linkOptions(nodes: unknown, options: ConnectOptions, warn: Warn): LinkOptions {
+export function linkOptions(nodes: unknown, options: ConnectOptions): LinkOptions {
   const { user, password = 'guest', token, vhost = '/', name, tls: given = false, timeoutMs = TIMEOUT_MS } = options;
-  const tls = given === false ? undefined : checked<TlsOptions>('tls', given === true ? {} : given, TLS, warn);
+  const tls = given === false ? undefined : checked<TlsOptions>('tls', given === true ? {} : given, TLS);
   const listed = [nodes].flat();
-  const addresses = listed.filter(hasHost).map(address => withPort(address, tls === undefined ? PORT : TLS_PORT));
-  if (addresses.length === 0) throw invalid('there is no address to connect to');
-  if (addresses.length < listed.length) warn('an address of connect is empty; the value is ignored');
+  if (!listed.some(hasHost)) throw invalid('there is no address to connect to');
+  if (!listed.every(hasHost)) throw invalid('one of the addresses is empty');
+  const addresses = listed.map(address => withPort(address, tls === undefined ? PORT : TLS_PORT));
+  if (token !== undefined && (user ?? options.password) !== undefined)
+    throw invalid('user and password have no effect with token');
+  if (user === undefined && tls?.cert !== undefined && options.password !== undefined)
+    throw invalid('password has no effect without user, because the certificate names the user');
   const login = token ?? (user === undefined && tls?.cert !== undefined ? undefined : `${user ?? 'guest'}:${password}`);
   return { ...options, addresses, login, vhost, name, tls, timeoutMs };
 }

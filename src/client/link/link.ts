@@ -5,8 +5,8 @@ import { METHODS } from '../../grpc-wire/service-methods.ts';
 import { type Answer, at, type Method as HttpMethod, type Names, type Path } from '../../http-api/paths.ts';
 import { BACKGROUND, type Clock, DELAY_MAX_MS } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
-import { plainJson } from '../values/bodies.ts';
 import { closed, isPassing, notSent, toWarrenError, WarrenError } from '../values/errors.ts';
+import { jsonOf } from '../values/json.ts';
 import { type Connection, type Duplex, END_TIMEOUT_MS, type Input, type Output } from './connection.ts';
 import { afterRunning, detached } from './event-loop.ts';
 import { NodeSearch, type SearchOptions } from './node-search.ts';
@@ -59,7 +59,7 @@ async function callApi<M extends HttpMethod, P extends string>(
   const parts = await send({
     method,
     path,
-    body: Buffer.from(body === undefined ? '' : plainJson('the request', body)),
+    body: Buffer.from(body === undefined ? '' : jsonOf('the request', body)),
   });
   return JSON.parse(Buffer.concat(parts.map(part => part.body)).toString() || 'null');
 }

@@ -1,5 +1,5 @@
 import { mayBeUnawaited } from '../link/unawaited.ts';
-import { type Checks, flag } from '../values/checks.ts';
+import { type Checks, checkedLimits, flag } from '../values/checks.ts';
 import { table, type Value } from '../values/fields.ts';
 import type { Body, PublishOptions } from '../values/outgoing.ts';
 import type { Broker } from './broker.ts';
@@ -38,7 +38,7 @@ export class Exchange {
 
   /** Deletes the exchange. With `ifUnused`, it rejects with `IN_USE` instead if the exchange has bindings. */
   async delete(options?: { readonly ifUnused?: boolean }): Promise<void> {
-    const conditions = this.#broker.options('delete', options, { ifUnused: flag });
+    const conditions = checkedLimits<{ ifUnused?: boolean }>('delete', options, { ifUnused: flag });
     await this.#broker.link.call('deleteExchange', { name: this.name, ...conditions });
   }
 }

@@ -1,7 +1,7 @@
 import { ARGUMENT_OF_OPTION, type QueueArgumentOptions } from '../../gen/queue-options.ts';
 import { DURATION_EXAMPLES, parseDuration } from '../../lib/typed-values.ts';
-import { type Check, type Checks, flag, milliseconds, orNone, refuse, shortText, whole } from '../values/checks.ts';
-import { WarrenError } from '../values/errors.ts';
+import { type Check, type Checks, checked, flag, milliseconds, refuse, shortText, whole } from '../values/checks.ts';
+import { invalid, WarrenError } from '../values/errors.ts';
 import { table, toFields, type Value } from '../values/fields.ts';
 import type { Broker } from './broker.ts';
 
@@ -26,34 +26,50 @@ const scalar: Check<unknown> = (name, value) =>
     ? value
     : refuse(name, 'a number, a string or a boolean', value);
 
-/** Without one of these options, the queue has no such limit. */
-const LIMITS = [
-  'consumerTimeoutMs',
-  'expiresMs',
-  'messageTtlMs',
-  'maxMessages',
-  'maxBytes',
-  'rateLimit',
-  'groupRateLimit',
-];
-
-function checkOf(option: string): Check<unknown> {
-  const check = /Ms(Max)?$/.test(option) ? milliseconds() : scalar;
-  return LIMITS.includes(option) ? orNone(check) : check;
-}
-
 export const QUEUE: Checks<QueueOptions> = {
   ...(Object.fromEntries(
-    Object.keys(ARGUMENT_OF_OPTION).map(option => [option, checkOf(option)]),
+    Object.keys(ARGUMENT_OF_OPTION).map(option => [option, /Ms(Max)?$/.test(option) ? milliseconds() : scalar]),
   ) as Checks<QueueArgumentOptions>),
   // The node ignores a limit that is no integer, as RabbitMQ does. For Infinity, that is the right result.
-  deliveryLimit: orNone((name, value) =>
+  deliveryLimit: (name, value) =>
     value === Number.POSITIVE_INFINITY ? value : whole(Number.MIN_SAFE_INTEGER)(name, value),
-  ),
   durable: flag,
   autoDelete: flag,
   arguments: table,
 };
+
+type Option = keyof QueueArgumentOptions;
+
+/** The options that have an effect only together with one of some others. */
+const PARTNERS: { readonly [Name in Option]?: readonly Option[] } = {
+  deadLetterRoutingKey: ['deadLetterExchange'],
+  deadLetterStrategy: ['deadLetterExchange'],
+  whenFull: ['maxMessages', 'maxBytes'],
+  retryAfterMsMax: ['retryAfterMs'],
+  retryMultiplier: ['retryAfterMs'],
+  retryJitter: ['retryAfterMs'],
+  deduplicationHeader: ['messageDeduplication'],
+  deduplicationKeep: ['messageDeduplication'],
+  deduplicationDelayMaxMs: ['deduplicationKeep'],
+  cacheTtlMs: ['messageDeduplication'],
+  cacheSize: ['cacheTtlMs'],
+  groupConcurrency: ['groupHeader'],
+  groupTurns: ['groupHeader'],
+  groupRateLimit: ['groupHeader'],
+  rateBurst: ['rateLimit'],
+  historyMaxMessages: ['historyMaxAge', 'historyMaxBytes'],
+  trackMax: ['track'],
+};
+
+/** Returns one of the options that has no effect on a queue with these arguments, and says why. */
+export function idleOption(options: QueueArgumentOptions, args: object): { name: Option; text: string } | undefined {
+  for (const [name, partners] of Object.entries(PARTNERS) as [Option, Option[]][]) {
+    const isMissing = (partner: Option): boolean => Reflect.get(args, ARGUMENT_OF_OPTION[partner]) === undefined;
+    if (options[name] !== undefined && partners.every(isMissing))
+      return { name, text: `${name} has no effect without ${partners.join(' or ')}` };
+  }
+  return undefined;
+}
 
 /** Adds the names of the options to a text in which a node names arguments or settings. */
 export function withOptions(text: string, argumentOf: Readonly<Record<string, string>> = ARGUMENT_OF_OPTION): string {
@@ -71,17 +87,25 @@ export const unitHints = (options: QueueArgumentOptions): string =>
 
 /** Returns the name of the queue, which the broker chooses if none is given. */
 export async function declareQueue(broker: Broker, name: string, given: QueueOptions | undefined): Promise<string> {
-  const options = broker.options('queue', given, QUEUE);
+  const options = checked<QueueOptions>('queue', given, QUEUE);
+  const args = queueArguments(options);
+  const idle = idleOption(options, args);
+  if (idle) throw invalid(`${idle.text}; if a policy sets that, put '${ARGUMENT_OF_OPTION[idle.name]}' into arguments`);
   const { durable = true, autoDelete = false } = options;
   const request = {
     name: shortText('name', name ?? ''),
     durable,
     autoDelete,
-    arguments: toFields(queueArguments(options)),
+    arguments: toFields(args),
   };
   const declared = await broker.link.call('declareQueue', request).catch(({ code, message }: WarrenError) => {
     throw new WarrenError(code, withOptions(message) + unitHints(options));
   });
+  // RabbitMQ accepts some differences from the existing queue, so a node only warns of them. An omitted option asks for nothing.
+  const isGiven = (warning: string): boolean =>
+    Object.keys(args).some(name => args[name] !== undefined && warning.includes(`'${name}'`));
+  const difference = declared.warnings.find(isGiven);
+  if (difference !== undefined) throw new WarrenError('INEQUIVALENT', withOptions(difference));
   for (const warning of declared.warnings) broker.link.notices.warn(withOptions(warning));
   return declared.name;
 }

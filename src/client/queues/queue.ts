@@ -8,7 +8,17 @@ import {
   watchMessage,
 } from '../job-state/message-state.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
-import { abortSignal, flag, nonEmptyText, record, shortText } from '../values/checks.ts';
+import {
+  abortSignal,
+  checked,
+  checkedLimits,
+  flag,
+  nonEmptyText,
+  noOptions,
+  record,
+  shortText,
+} from '../values/checks.ts';
+import { invalid } from '../values/errors.ts';
 import { table, toFields, type Value } from '../values/fields.ts';
 import { type Body, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import type { Broker } from './broker.ts';
@@ -49,13 +59,13 @@ export class Queue {
   }
 
   async #publishAll(bodies: Iterable<Body> | AsyncIterable<Body>, options?: PublishOptions): Promise<number> {
-    const common = this.#broker.options('publishAll', options, PUBLISH);
+    const common = checked<PublishOptions>('publishAll', options, PUBLISH);
     return publishAll(bodies, body => this.#broker.publish('', this.name, body, common));
   }
 
   /** Returns a consumer, over which you iterate to receive messages: `for await (const message of queue.consume())`. */
   consume(options?: ConsumeOptions): Consumer {
-    return this.#broker.consume(this.name, this.#broker.options('consume', options, CONSUME));
+    return this.#broker.consume(this.name, checked<ConsumeOptions>('consume', options, CONSUME));
   }
 
   /** Binds the queue to an exchange, so that it receives the messages that match the routing key or the arguments. */
@@ -73,23 +83,27 @@ export class Queue {
       queue: this.name,
       exchange: shortText('exchange', exchange),
       routingKey: shortText('routingKey', routingKey ?? ''),
-      arguments: toFields(table('arguments', args ?? {}, this.#broker.link.notices.warn) ?? {}),
+      arguments: toFields(table('arguments', args ?? {})),
     };
   }
 
   /** Returns the number of messages that are ready for delivery, and the number of consumers. */
-  async count(): Promise<{ readonly messages: number; readonly consumers: number }> {
+  async count(...none: []): Promise<{ readonly messages: number; readonly consumers: number }> {
+    noOptions('count', none);
     const { messageCount, consumerCount } = await this.#broker.link.call('describeQueue', { name: this.name });
     return { messages: Number(messageCount), consumers: consumerCount };
   }
 
   /** Counts the messages in the queue that have all these header values, including delayed and unacknowledged messages. */
   async countUnfinished(headers: Readonly<Record<string, string>>): Promise<number> {
-    return countUnfinished(this.#broker.link, this.name, record('headers', headers ?? {}));
+    const where = record<typeof headers>('headers', headers ?? {});
+    for (const name of Object.keys(where)) if (where[name] == null) throw invalid(`the header '${name}' has no value`);
+    return countUnfinished(this.#broker.link, this.name, where);
   }
 
   /** Returns the current state of the message with this id. The queue must record message states (its option `track`). */
-  async status(messageId: string): Promise<MessageState> {
+  async status(messageId: string, ...none: []): Promise<MessageState> {
+    noOptions('status', none);
     return messageState(this.#broker.questions, this.name, idOf(messageId));
   }
 
@@ -98,31 +112,35 @@ export class Queue {
    * last only a few milliseconds can be skipped. The queue must record message states (its option `track`).
    */
   watch(messageId: string, options?: WaitOptions): AsyncGenerator<MessageState, void, undefined> {
-    const { signal } = this.#broker.options('watch', options, WAIT);
+    const { signal } = checked<WaitOptions>('watch', options, WAIT);
     return watchMessage(this.#broker.questions, this.name, idOf(messageId), signal);
   }
 
   /**
    * Waits until the message is acknowledged, and returns the result that its consumer has passed to `ack`. Rejects with `NO_RESULT` if the
-   * message is unknown or leaves the queue in another way, and with `ABORTED` if the signal is aborted. The queue must record message
-   * states (its option `track`).
+   * message is unknown or leaves the queue in another way, or if the result could not be stored, and with `ABORTED` if the signal is aborted.
+   * The queue must record message states (its option `track`).
    */
   async result(messageId: string, options?: WaitOptions): Promise<unknown> {
-    const { signal } = this.#broker.options('result', options, WAIT);
-    return messageResult(this.#broker, this.name, idOf(messageId), signal);
+    const { signal } = checked<WaitOptions>('result', options, WAIT);
+    return messageResult(this.#broker.questions, this.name, idOf(messageId), signal);
   }
 
   /**
    * Cancels the message with this id, and returns its new state. A waiting message is deleted, and one that is being processed is not
    * retried. If it has already failed, it is deleted from the dead-letter queue. The queue must record message states (its option `track`).
    */
-  cancel(messageId: string): Promise<MessageState> {
-    const cancel = async () => cancelMessage(this.#broker.questions, this.name, idOf(messageId));
+  cancel(messageId: string, ...none: []): Promise<MessageState> {
+    const cancel = async (): Promise<MessageState> => {
+      noOptions('cancel', none);
+      return cancelMessage(this.#broker.questions, this.name, idOf(messageId));
+    };
     return mayBeUnawaited('cancel', cancel(), this.#broker.link.notices);
   }
 
   /** Deletes all waiting messages, including delayed ones. Unacknowledged messages are not affected. */
-  async purge(): Promise<void> {
+  async purge(...none: []): Promise<void> {
+    if (none.length > 0) throw invalid('purge takes no arguments: it deletes all waiting messages');
     await this.#broker.link.call('purgeQueue', { name: this.name });
   }
 
@@ -131,7 +149,10 @@ export class Queue {
    * it has messages.
    */
   async delete(options?: { readonly ifUnused?: boolean; readonly ifEmpty?: boolean }): Promise<void> {
-    const conditions = this.#broker.options('delete', options, { ifUnused: flag, ifEmpty: flag });
+    const conditions = checkedLimits<{ ifUnused?: boolean; ifEmpty?: boolean }>('delete', options, {
+      ifUnused: flag,
+      ifEmpty: flag,
+    });
     await this.#broker.link.call('deleteQueue', { name: this.name, ...conditions });
   }
 }

@@ -5,13 +5,13 @@
  * Programs without types pass numbers as ids, and strings from the environment as numbers. Values with one clear meaning are converted.
  */
 import { types } from 'node:util';
-import { invalid, messageOf } from './errors.ts';
+import { nearestName } from '../../lib/near-names.ts';
+import { invalid } from './errors.ts';
 
 /** Returns the value to use, or throws an error that has the name. */
 export type Check<Value> = (name: string, value: unknown) => Value;
-type OptionCheck<Value> = (name: string, value: unknown, warn?: Warn) => Value | undefined;
 /** A check for each option. */
-export type Checks<Options> = { readonly [Name in keyof Options]-?: OptionCheck<Exclude<Options[Name], undefined>> };
+export type Checks<Options> = { readonly [Name in keyof Options]-?: Check<Exclude<Options[Name], undefined>> };
 export type Warn = (text: string) => void;
 
 /** The name of an object's built-in class. Unlike `instanceof`, it also works in the sandbox of Jest. */
@@ -33,6 +33,8 @@ export const anything = <Value>(_name: string, value: unknown): Value => value a
 /** Accepts strings, numbers, and objects with their own `toString`, such as the ids of databases. */
 export const text: Check<string> = (name, value) => {
   if (typeof value === 'string') return value;
+  if (typeof value === 'number' && Number.isInteger(value) && !Number.isSafeInteger(value))
+    throw invalid(`${name} is ${value}, a number that may have lost digits: pass a string or a bigint`);
   const isScalar = Number.isFinite(value) || typeof value === 'bigint' || typeof value === 'boolean';
   const hasText = typeof value === 'object' && typeof value?.toString === 'function';
   const converted = isScalar || hasText ? String(value) : undefined;
@@ -108,46 +110,47 @@ export const abortSignal: Check<AbortSignal> = (name, value) => {
 export const record = <Value>(name: string, value: unknown): Value =>
   classOf(value) === 'Object' ? (value as Value) : refuse(name, 'an object with properties', value);
 
-/** The results of expressions such as `Number(unset)` and `id && { id }`. */
-const meansNone = (value: unknown): boolean =>
-  !value || value === Number.POSITIVE_INFINITY || (Array.isArray(value) && value.length === 0);
-
-/** For a limit or a table. A call that has `warn` ignores a bad value that means "none", as earlier releases have. */
-export const orNone =
-  <Value>(check: Check<Value>): OptionCheck<Value> =>
-  (name, value, warn) => {
-    try {
-      return check(name, value);
-    } catch (error) {
-      if (!meansNone(value)) throw error;
-      return void ignore(messageOf(error), warn);
-    }
-  };
+function unknownOption(call: string, name: string, known: readonly string[]): string {
+  const near = nearestName(name, known);
+  const advice = near ? `; did you mean '${near}'?` : known.length > 0 ? `; its options are ${known.join(', ')}` : '';
+  return `${call} has no option '${name}'${advice}`;
+}
 
 /**
- * Returns the checked options of a call, without those that are null or undefined. Unknown options are refused, unless the call has
- * `warn`: earlier releases have ignored them there.
+ * Returns the checked options of a call, without those that are null or undefined. An unknown option is refused, whatever its value.
+ * Only a call that ends an attempt passes `warn`, because an error there would repeat finished work.
  */
 export function checked<Options>(call: string, given: unknown, checks: Checks<Options>, warn?: Warn): Options {
   const options: Record<string, unknown> = {};
   if (given == null) return options as Options;
-  if (typeof given !== 'object' || types.isPromise(given) || Symbol.iterator in given) {
-    ignore(`the options of ${call} must be an object with properties`, warn);
-    return options as Options;
-  }
   // The instance of a class can have options as getters.
   const isPlain = Object.getPrototypeOf(given) === Object.prototype;
+  if (!isPlain && (classOf(given) !== 'Object' || Symbol.iterator in Object(given))) {
+    refuseOrWarn(`the options of ${call} must be an object with properties, not ${described(given)}`, warn);
+    return options as Options;
+  }
   for (const name of Object.keys(isPlain ? given : { ...given, ...checks })) {
     const value = (given as Record<string, unknown>)[name];
-    if (value == null) continue;
-    if (Object.hasOwn(checks, name)) options[name] = checks[name as keyof Options](name, value, warn);
-    else
-      ignore(`${call} has no option '${name}'${Object.hasOwn(checks, `${name}Ms`) ? `, but '${name}Ms'` : ''}`, warn);
+    if (!Object.hasOwn(checks, name)) refuseOrWarn(unknownOption(call, name, Object.keys(checks)), warn);
+    else if (value != null) options[name] = checks[name as keyof Options](name, value);
   }
   return options as Options;
 }
 
-function ignore(problem: string, warn: Warn | undefined): void {
+function refuseOrWarn(problem: string, warn: Warn | undefined): void {
   if (warn === undefined) throw invalid(problem);
-  warn(`${problem}; the value is ignored`);
+  warn(problem);
+}
+
+/** Refuses options for a call that has none. Other extra arguments pass, because callers such as `map` and `process.on` add theirs. */
+export function noOptions(call: string, [given]: readonly unknown[]): void {
+  if (classOf(given) === 'Object') checked(call, given, {});
+}
+
+/** Like `checked`, for options that limit what a call deletes or repeats. A value that is missing by mistake must not lift such a limit. */
+export function checkedLimits<Options>(call: string, given: unknown, checks: Checks<Options>): Options {
+  const options = checked<Options>(call, given, checks);
+  const empty = Object.keys(given ?? {}).find(name => !Object.hasOwn(options as object, name));
+  if (empty !== undefined) throw invalid(`${empty} has no value; give it one, or leave it out`);
+  return options;
 }

@@ -1,7 +1,7 @@
 import type { FieldValue as WireValue } from '../../gen/warren/v1/message_pb.ts';
 import { newFieldValue } from '../../grpc-wire/message-wire.ts';
 import { bytesIn, hidesContent, isError } from './bodies.ts';
-import { classOf, date, described, orNone, record } from './checks.ts';
+import { classOf, date, described, record } from './checks.ts';
 import { invalid, messageOf } from './errors.ts';
 
 /** The value of a header or an argument. Whole numbers are sent as integers, and a `Date` as a timestamp in whole seconds. */
@@ -82,4 +82,4 @@ function fromWire(value: WireValue['value']): Value {
 export const secondsOf = (time: Date): bigint => BigInt(Math.floor(time.getTime() / 1_000));
 
 /** The check of headers or arguments. */
-export const table = orNone<Readonly<Record<string, Value>>>(record);
+export const table = record<Readonly<Record<string, Value>>>;

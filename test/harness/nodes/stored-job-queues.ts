@@ -40,7 +40,6 @@ export async function storeRunningJob(cluster: ServerCluster): Promise<() => Pro
     return new Promise(() => {});
   });
   for (const id of ['large', 'running']) await jobs.publish(id, { id });
-  await jobs.job('large').result();
   await eventually('the step', () => isRunning);
   return () => client.stop({ timeoutMs: 0 });
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { Blocks } from '../../../src/client/link/event-loop.ts';
-import { reasonOf, reportOf } from '../../../src/client/values/causes.ts';
+import { reasonOf, reportOf, stacksOf } from '../../../src/client/values/causes.ts';
 import { PermanentError } from '../../../src/client/values/permanent-error.ts';
 
 const caused = (text: string, cause: unknown): Error => new Error(text, { cause });
@@ -18,6 +18,21 @@ it.each([
   [undefined, ''],
 ])('adds the innermost cause to a reason (%#)', (thrown, reason) => {
   expect(reasonOf(thrown)).toBe(reason);
+});
+
+it.each([
+  { status: 402, token: 'secret' },
+  { config: { headers: { Authorization: 'secret' } } },
+  Object.assign(Object.create(null), { token: 'secret' }),
+  ['secret'],
+  new URL('https://example.com/?token=secret'),
+  Buffer.from('secret'),
+  new Map([['token', 'secret']]),
+  () => 'secret',
+])('tells no property of a thrown object (%#)', thrown => {
+  const wrapped = caused('no payment', thrown);
+  const texts = [thrown, wrapped].flatMap(one => [reasonOf(one), stacksOf(one), reportOf(one)]);
+  expect([texts[0], texts.join().includes('secret')]).toEqual(['an object without a message', false]);
 });
 
 it('reports each cause with its stack, and escapes control characters', () => {

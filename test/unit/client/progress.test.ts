@@ -62,12 +62,49 @@ it('fails before a step for whose name there is no room', async () => {
   await expect(attempt.step('second', expect.unreachable)).rejects.toThrow("step 'second' is not run");
 });
 
-it('saves a result as it was when its step returned, and an emptied one as JSON writes it', async () => {
+it('gives each attempt a result as it was when its step returned', async () => {
   const next = attempts();
   const first = next();
-  (await first.step('list', (): unknown[] => [1])).push(2n);
-  await first.step('call', ODD_VALUES.Response);
-  expect(await Promise.all(['list', 'call'].map(name => next().step(name, expect.unreachable)))).toEqual([[1], {}]);
+  ((await first.step('list', () => [1])) as unknown[]).push(2);
+  await first.step('view', () => Uint8Array.of(1, 2, 3).subarray(1, 2));
+  expect(await next().step('list', expect.unreachable)).toEqual([1]);
+  // The bytes around a view can belong to somebody else.
+  expect(((await next().step('view', expect.unreachable)) as Uint8Array).buffer.byteLength).toBe(1);
+});
+
+it('keeps a value that has no room for its JSON beside it', async () => {
+  const next = attempts();
+  await next().step('file', () => Buffer.alloc(1_400, 0xff));
+  await next().save({ file: Buffer.alloc(1_400, 0xfe) }, undefined);
+  const last = next();
+  expect([await last.step('file', expect.unreachable), last.value]).toEqual([
+    Buffer.alloc(1_400, 0xff),
+    { file: Buffer.alloc(1_400, 0xfe) },
+  ]);
+});
+
+it('has room for as many steps without a result as their names allow', async () => {
+  const next = attempts();
+  const first = next();
+  for (let i = 0; i < 250; i++) await first.step(`mail-${i}`, () => {});
+  expect(await next().step('mail-249', expect.unreachable)).toBeUndefined();
+});
+
+it('reads what 1.1.0 and other clients have stored', async () => {
+  const of = (text: string): Progress => new Progress(text, expect.unreachable, expect.unreachable);
+  const earlier = of('{"$steps":{"a":null,"b":[1,100000000000000000000]},"$done":["c"],"progress":{"sent":3}}');
+  const [a, b, c] = await Promise.all(['a', 'b', 'c'].map(name => earlier.step(name, expect.unreachable)));
+  expect([a, b, earlier.value]).toEqual([null, [1, 1e20], { sent: 3 }]);
+  expect(() => `${c}`).toThrow(PermanentError);
+  expect(
+    ['{"last": 4611686018427388905}', 'half', '{"$steps":{"$exact":{"progress":[["?"]]}},"progress":1}'].map(
+      text => of(text).value,
+    ),
+  ).toEqual([{ last: 4611686018427388905n }, 'half', 1]);
+});
+
+it('refuses the name under which exact values are stored', async () => {
+  await expect(attempts()().step('$exact', expect.unreachable)).rejects.toMatchObject({ code: 'INVALID' });
 });
 
 it('goes on when the broker has no room, and saves the step with the next one', async () => {

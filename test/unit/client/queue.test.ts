@@ -1,5 +1,13 @@
 import { expect, it } from 'vitest';
-import { queueArguments } from '../../../src/client/queues/queue-declaration.ts';
+import { whyIneffective } from '../../../src/broker/arguments/idle-arguments.ts';
+import { idleOption, queueArguments } from '../../../src/client/queues/queue-declaration.ts';
+import { ARGUMENT_OF_OPTION } from '../../../src/gen/queue-options.ts';
+
+it.each(Object.entries(ARGUMENT_OF_OPTION))('refuses %s alone if a node says that it needs another', (option, name) => {
+  const options = { [option]: 1 };
+  const why = whyIneffective(new Map([[name, { type: 'int64', value: 1n }]]), name);
+  expect(idleOption(options, queueArguments(options)) !== undefined).toBe(why?.startsWith('it needs') === true);
+});
 
 it('turns the options of a queue into arguments, and leaves those that it does not know as they are', () => {
   const asked = {

@@ -1,14 +1,13 @@
 import { expect, it } from 'vitest';
 import { messageStatus } from '../../../../../src/broker/operators/message-status.ts';
-import { incompleteJob } from '../../../../../src/message/dropped-result.ts';
 import { encodeProperties } from '../../../../../src/message/properties.ts';
 import { table, text } from '../../../../harness/broker/metadata.ts';
 import { plainPublish } from '../../../../harness/broker/plain-publish.ts';
 import { begin, Client, gateway, service } from '../../../../harness/broker/session-client.ts';
 
-const reason = incompleteJob('it was late');
+const reason = 'the job may be incomplete: it was late';
 
-it('keeps a job done that may be incomplete', async () => {
+it('keeps a job done that a worker of 1.1.0 calls incomplete', async () => {
   begin();
   const client = await Client.connect({
     connect: (request, listener) => service.connect({ ...request, clientName: 'reporter' }, listener),

@@ -1,0 +1,70 @@
+/** The result of a step, or a progress, in the form in which each attempt gets it. */
+import { isDeepStrictEqual, types } from 'node:util';
+import { stringify, unflatten } from 'devalue';
+import { longJsonText } from '../../lib/exact-json.ts';
+import { NOTES_BYTES_MAX } from '../../message/note-limits.ts';
+import { bytesIn, hidesContent, isError, isPending } from '../values/bodies.ts';
+import { described } from '../values/checks.ts';
+
+export interface SavedValue {
+  /** What operators and other workers read. Undefined: the value is `undefined`, or there was no room for its JSON. */
+  readonly json: string | undefined;
+  /** The value in the format of devalue, if its JSON is not the same value. */
+  readonly exact?: string;
+}
+
+const base64Of = (value: unknown) => Buffer.isBuffer(value) && [value.toString('base64')];
+const bufferOf = ([base64]: [string]): Buffer => Buffer.from(base64, 'base64');
+
+/** Copies bytes, because devalue would store the whole buffer behind a view. */
+function copyOfBytes(value: object, bytes: Uint8Array): unknown {
+  if (Buffer.isBuffer(value)) return value;
+  const { buffer } = Uint8Array.from(bytes);
+  if (!ArrayBuffer.isView(value)) return buffer;
+  return types.isDataView(value) ? new DataView(buffer) : (value as Uint8Array).slice();
+}
+
+/** Replaces each instance of a class that devalue does not know by its JSON. Throws if that would lose its content. */
+function withoutClasses(whole: unknown): unknown {
+  // Each part takes at least one byte.
+  let room = NOTES_BYTES_MAX;
+  const isData = (value: unknown): boolean => typeof value !== 'function' && typeof value !== 'symbol';
+  const convert = (value: unknown): unknown => {
+    const bytes = bytesIn(value);
+    room -= 1 + (bytes?.length ?? 0);
+    if (room < 0) throw new Error(`it contains itself, or has more than ${NOTES_BYTES_MAX} bytes`);
+    if (Object(value) !== value && isData(value)) return value;
+    if (bytes !== undefined) return copyOfBytes(value as object, bytes);
+    if (types.isDate(value)) return new Date(value.getTime());
+    if (types.isBoxedPrimitive(value)) return convert((value as object).valueOf());
+    if (types.isMap(value)) return new Map(Array.from(value, ([key, item]) => [convert(key), convert(item)]));
+    if (types.isSet(value)) return new Set(Array.from(value, convert));
+    const { toJSON } = Object(value);
+    const json: unknown = typeof toJSON === 'function' ? toJSON.call(value, '') : value;
+    if (json !== value) return convert(json);
+    if (Array.isArray(value)) return Array.from(value, convert);
+    if (!isData(value) || isPending(value) || isError(value) || hidesContent(value))
+      throw new Error(`${described(value)} cannot be saved`);
+    const fields = Object.entries(value as object).filter(([, field]) => isData(field));
+    return Object.fromEntries(fields.map(([key, field]) => [key, convert(field)]));
+  };
+  return convert(whole);
+}
+
+/** Throws if the value cannot be saved. */
+export function savedValueOf(given: unknown): SavedValue {
+  const value = withoutClasses(given);
+  if (value === undefined) return { json: undefined };
+  const json = longJsonText(value);
+  // A long integer in JSON would be read as a `bigint`.
+  if (!/\d{16}/.test(json.replace(/"(?:[^"\\]|\\.)*"|\.\d+/g, '')) && isDeepStrictEqual(JSON.parse(json), value))
+    return { json };
+  // The second conversion escapes halves of surrogate pairs.
+  return { json, exact: JSON.stringify(JSON.parse(stringify(value, { Buffer: base64Of }))) };
+}
+
+/** Returns a new copy of the value. */
+export function valueIn({ json, exact }: SavedValue): unknown {
+  if (exact !== undefined) return unflatten(JSON.parse(exact), { Buffer: bufferOf });
+  return json === undefined ? undefined : JSON.parse(json);
+}
