@@ -6,13 +6,16 @@ updates:
     groups:
       minor: { update-types: [minor, patch] }
   - package-ecosystem: pip
-    directory: /integrations/celery
+    directories: [/integrations/celery, /test/clients]
+    schedule: { interval: monthly }
+  - package-ecosystem: gomod
+    directories: [/examples/grpc, /examples/libraries, /test/clients]
     schedule: { interval: monthly }
   - package-ecosystem: docker
     directory: /
     schedule: { interval: monthly }
   - package-ecosystem: maven
-    directory: /examples/spring
+    directories: [/examples/spring, /test/clients]
     schedule: { interval: monthly }
   - package-ecosystem: github-actions
     directory: /

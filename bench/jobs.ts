@@ -14,7 +14,7 @@ import { startRedis } from './peers/redis-peer.ts';
  *
  * `one` and `three` are numbers of nodes. `one-before`, `three-before` and `celery-before` use the built checkout in `--before`.
  * `--celery-habits 'delay and get,chord of 5'` measures only these calls of Celery.
- * Redis is Debian's, and syncs each write. `--python` must have Celery 5.5 or later, and redis.
+ * Redis is Debian's, and syncs each write. `--python` must have Celery 5.7, and redis.
  */
 const HABITS =
   'add:1 add:100 work:1 work:100 call:1 void:1 slow:1 call:100 void:100 paced:500 status:1 status:100 busy:1000 waiting:5000';

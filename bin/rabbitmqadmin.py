@@ -1,14 +1,15 @@
 #!/usr/bin/env python3
 """What scripts ask RabbitMQ's rabbitmqadmin for, in its words: a client of the HTTP API that needs Python 3 and nothing else.
 
-  rabbitmqadmin declare queue name=jobs durable=true
-  rabbitmqadmin publish routing_key=jobs payload=hello
-  rabbitmqadmin list queues name messages
+rabbitmqadmin declare queue name=jobs durable=true
+rabbitmqadmin publish routing_key=jobs payload=hello
+rabbitmqadmin list queues name messages
 """
 
 import argparse
 import base64
 import configparser
+import contextlib
 import json
 import os
 import signal
@@ -37,7 +38,7 @@ DECLARED = {
     "operator_policy": ("/operator-policies/{vhost}/{name}", ["name", "pattern", "definition"], POLICY),
     "vhost_limit": ("/vhost-limits/{vhost}/{name}", ["vhost", "name", "value"], {}),
 }
-DELETED = {
+DELETED: dict[str, tuple] = {
     kind: (path, [field for field in required if f"{{{field}}}" in path], {})
     for kind, (path, required, _) in DECLARED.items()
 }
@@ -46,9 +47,9 @@ DELETED["binding"] = (
     ["source", "destination"],
     {"destination_type": "queue", "properties_key": "~"},
 )
-PURGED = {"queue": ("/queues/{vhost}/{name}/contents", ["name"], {})}
-CLOSED = {"connection": ("/connections/{name}", ["name"], {})}
-PUBLISHED = (
+PURGED: dict[str, tuple] = {"queue": ("/queues/{vhost}/{name}/contents", ["name"], {})}
+CLOSED: dict[str, tuple] = {"connection": ("/connections/{name}", ["name"], {})}
+PUBLISHED: tuple = (
     "/exchanges/{vhost}/{exchange}/publish",
     ["routing_key"],
     {"payload": None, "properties": {}, "exchange": "amq.default", "payload_encoding": "string"},
@@ -144,10 +145,8 @@ class Api:
                 fail(f"Access refused: {path}")
             if error.code == 404:
                 fail(f"Not found: {path}")
-            try:
+            with contextlib.suppress(ValueError, KeyError, TypeError):
                 text = json.loads(text)["reason"]
-            except (ValueError, KeyError, TypeError):
-                pass
             fail(text or f"{error.code} {error.reason}")
         except OSError as error:
             fail(f"Could not connect: {getattr(error, 'reason', error)}")
@@ -222,12 +221,16 @@ def write(options, text, columns):
     if options.format == "pretty_json":
         print(json.dumps(rows, indent=2))
         return
-    found = [cells_of(row, sys.maxsize if columns else options.depth) for row in (rows if isinstance(rows, list) else [rows])]
+    found = [
+        cells_of(row, sys.maxsize if columns else options.depth) for row in (rows if isinstance(rows, list) else [rows])
+    ]
     if not found:
         say(options, "No items")
         return
     order = {name: place for place, name in enumerate(FIRST)}
-    names = columns or sorted({name for cells in found for name in cells}, key=lambda name: (order.get(name, len(FIRST)), name))
+    names = columns or sorted(
+        {name for cells in found for name in cells}, key=lambda name: (order.get(name, len(FIRST)), name)
+    )
     lines = [[cells.get(name, "") for name in names] for cells in found]
     if options.format == "bash":
         if "name" in names:

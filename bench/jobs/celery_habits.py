@@ -17,7 +17,9 @@ arguments = {"x-queue-type": "quorum", **({} if results else {"x-track": "1h"})}
 app.conf.task_default_queue = "habits"
 app.conf.task_queues = [Queue("habits", Exchange("habits"), "habits", queue_arguments=arguments)]
 if results:
-    app.conf.update(task_acks_late=True, worker_prefetch_multiplier=1, broker_transport_options={"confirm_publish": True})
+    app.conf.update(
+        task_acks_late=True, worker_prefetch_multiplier=1, broker_transport_options={"confirm_publish": True}
+    )
 else:
     import warren_celery
 
@@ -57,7 +59,19 @@ HABITS = {
 
 if __name__ == "__main__":
     chosen = {name: HABITS[name] for name in os.environ["HABITS"].split(",") if name} or HABITS
-    words = "-B -m celery -q -A celery_habits worker -c 4 --without-mingle --without-gossip".split()
+    words = [
+        "-B",
+        "-m",
+        "celery",
+        "-q",
+        "-A",
+        "celery_habits",
+        "worker",
+        "-c",
+        "4",
+        "--without-mingle",
+        "--without-gossip",
+    ]
     worker = subprocess.Popen([sys.executable, *words], cwd=os.path.dirname(__file__), stderr=subprocess.DEVNULL)
     try:
         step.delay(0).get(60)

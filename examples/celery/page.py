@@ -1,6 +1,5 @@
 from flask import Flask
 from markupsafe import escape
-
 from shop import make_report
 
 web = Flask(__name__)

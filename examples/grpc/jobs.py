@@ -2,6 +2,7 @@
 
 `publish` and `result` are safe in threads, and in processes that fork, as with gunicorn --preload.
 """
+
 import base64
 import functools
 import os
@@ -19,9 +20,17 @@ from warren.v1.message_pb2 import FieldValue, Message
 ADDRESSES = ["127.0.0.1:7672"]
 LOGIN = [("authorization", "Basic " + base64.b64encode(b"guest:guest").decode())]
 # Keepalive pings detect a node that hangs. Without pings, gRPC would keep that connection instead of reconnecting to another node.
-OPTIONS = [("grpc.keepalive_time_ms", 5000), ("grpc.keepalive_timeout_ms", 10_000), ("grpc.http2.ping_timeout_ms", 10_000),
-           ("grpc.http2.max_pings_without_data", 0), ("grpc.max_reconnect_backoff_ms", 1000)]
-PASSING = {grpc.StatusCode[name] for name in ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "INTERNAL", "UNKNOWN", "ABORTED")}
+OPTIONS = [
+    ("grpc.keepalive_time_ms", 5000),
+    ("grpc.keepalive_timeout_ms", 10_000),
+    ("grpc.http2.ping_timeout_ms", 10_000),
+    ("grpc.http2.max_pings_without_data", 0),
+    ("grpc.max_reconnect_backoff_ms", 1000),
+]
+PASSING = {
+    grpc.StatusCode[name]
+    for name in ("UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "INTERNAL", "UNKNOWN", "ABORTED")
+}
 
 
 @functools.cache
@@ -60,7 +69,11 @@ def publish(queue: str, job_id: str, body: bytes) -> None:
 def result(queue: str, job_id: str, seconds: float) -> bytes:
     """Waits until the job has ended, and returns the result of its worker."""
     question = api.JobQuestion(number=1, action=api.JOB_ACTION_WAIT, queue=queue, id=job_id)
-    answers = (one for response in responses("Jobs", api.JobsRequest(questions=[question]), seconds) for one in response.answers)
+    answers = (
+        one
+        for response in responses("Jobs", api.JobsRequest(questions=[question]), seconds)
+        for one in response.answers
+    )
     answer = next(one for one in answers if not one.ask_again and one.error_reason != "UNAVAILABLE")
     if answer.state.state != "done":
         raise RuntimeError(answer.error_text or f"job {job_id} is {answer.state.state}: {answer.state.reason}")

@@ -1,4 +1,5 @@
 """A worker that keeps its running job when its node fails, and finishes it at SIGTERM. Usage: python worker.py HOST:PORT ..."""
+
 import base64
 import itertools
 import os
@@ -19,15 +20,20 @@ from warren.v1.message_pb2 import Message
 QUEUE = "exports"  # A job queue without an acknowledgement timeout.
 LOGIN = [("authorization", "Basic " + base64.b64encode(b"guest:guest").decode())]
 # Keepalive pings detect a node that hangs. Without pings, gRPC would keep that connection instead of reconnecting to another node.
-OPTIONS = [("grpc.keepalive_time_ms", 5000), ("grpc.keepalive_timeout_ms", 10_000), ("grpc.http2.ping_timeout_ms", 10_000),
-           ("grpc.http2.max_pings_without_data", 0), ("grpc.max_reconnect_backoff_ms", 1000)]
+OPTIONS = [
+    ("grpc.keepalive_time_ms", 5000),
+    ("grpc.keepalive_timeout_ms", 10_000),
+    ("grpc.http2.ping_timeout_ms", 10_000),
+    ("grpc.http2.max_pings_without_data", 0),
+    ("grpc.max_reconnect_backoff_ms", 1000),
+]
 channels = [grpc.insecure_channel(address, OPTIONS) for address in sys.argv[1:]]
 nodes = itertools.cycle([broker_pb2_grpc.BrokerServiceStub(channel) for channel in channels])
 pool = ThreadPoolExecutor(1)
 stopping = threading.Event()
 
 
-def work(message: Message, lease: "Lease") -> bytes:
+def work(message: Message, lease: Lease) -> bytes:
     """The application's job. The body is a number of steps, each of which takes a second."""
     print("begin", message.message_id, flush=True)
     for _ in range(int(message.body)):
@@ -67,7 +73,11 @@ class Lease:
     def finish(self) -> dict:
         """Records the settlement of the job that has ended, and returns its fields."""
         error = self.job.exception()
-        how = {"action": api.SETTLE_ACTION_RETURN, "reason": str(error)} if error else {"result": Message(body=self.job.result())}
+        how = (
+            {"action": api.SETTLE_ACTION_RETURN, "reason": str(error)}
+            if error
+            else {"result": Message(body=self.job.result())}
+        )
         self.unconfirmed.append(api.ConsumeSettle(first=self.receipt, last=self.receipt, **how))
         self.job = None
         return how
@@ -95,7 +105,7 @@ class Lease:
             except grpc.RpcError as error:
                 events.put(error)
 
-        call = node.Consume(requests(), metadata=LOGIN + [("warren-heartbeats", "1")])
+        call = node.Consume(requests(), metadata=[*LOGIN, ("warren-heartbeats", "1")])
         threading.Thread(target=read, daemon=True).start()
         heard, is_cancelling, is_cancelled = time.monotonic(), False, False
         while True:
@@ -122,7 +132,7 @@ class Lease:
                 continue
             heard = time.monotonic()
             self.safe_until = heard + 25
-            del self.unconfirmed[:event.settled]
+            del self.unconfirmed[: event.settled]
             is_cancelled |= event.HasField("cancelled")
             if event.HasField("opened"):
                 if not event.opened.HasField("lease_timeout_ms"):
@@ -135,7 +145,9 @@ class Lease:
                 if is_cancelling:
                     how = {"action": api.SETTLE_ACTION_RETURN, "return_kind": api.RETURN_KIND_UNFINISHED}
                     self.unconfirmed.append(api.ConsumeSettle(first=self.receipt, last=self.receipt, **how))
-                    outgoing.put(api.ConsumeRequest(settle=api.ConsumeSettle(first=self.number, last=self.number, **how)))
+                    outgoing.put(
+                        api.ConsumeRequest(settle=api.ConsumeSettle(first=self.number, last=self.number, **how))
+                    )
                     continue
                 self.job = pool.submit(work, delivery.message, self)
                 self.job.add_done_callback(events.put)
@@ -148,7 +160,9 @@ class Lease:
             if self.job and self.job.done():
                 self.finish()
             sent = time.monotonic()
-            request = api.RenewLeaseRequest(queue=QUEUE, lease=self.secret, begun_through=self.receipt, settles=self.unconfirmed)
+            request = api.RenewLeaseRequest(
+                queue=QUEUE, lease=self.secret, begun_through=self.receipt, settles=self.unconfirmed
+            )
             try:
                 node.RenewLease(request, metadata=LOGIN, timeout=5)
             except grpc.RpcError as error:

@@ -1,5 +1,5 @@
 <!-- Needs Java 25 and Maven 3.10.
-     `mvn verify` builds with Spring Boot 4.2, and `mvn verify -Pboot-3.5` with 3.5. The test needs `warren` in the PATH.
+     `mvn verify` builds and tests. The test needs `warren` in the PATH.
      `mvn spring-boot:run` starts the worker. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -16,14 +16,6 @@
   </properties>
 
   <profiles>
-    <profile>
-      <id>boot-3.5</id>
-      <properties>
-        <boot.version>3.5.16</boot.version>
-        <!-- Since Spring Boot 4.2, the starter with this name speaks AMQP 1.0. -->
-        <boot.starter>spring-boot-starter-amqp</boot.starter>
-      </properties>
-    </profile>
     <profile>
       <id>amqp-1.0</id>
       <properties>
@@ -74,6 +66,9 @@
                 <requireMavenVersion>
                   <version>3.10</version>
                 </requireMavenVersion>
+                <requireJavaVersion>
+                  <version>25</version>
+                </requireJavaVersion>
               </rules>
             </configuration>
           </execution>

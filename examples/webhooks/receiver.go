@@ -25,7 +25,7 @@ func isSigned(key []byte, headers http.Header, body []byte) bool {
 	if err != nil || time.Since(time.Unix(sent, 0)).Abs() > 5*time.Minute {
 		return false
 	}
-	for _, one := range strings.Fields(headers.Get("webhook-signature")) {
+	for one := range strings.FieldsSeq(headers.Get("webhook-signature")) {
 		if hmac.Equal([]byte(one), []byte(expected)) {
 			return true
 		}
@@ -35,7 +35,7 @@ func isSigned(key []byte, headers http.Header, body []byte) bool {
 
 func main() {
 	var keys [][]byte
-	for _, secret := range strings.Fields(os.Getenv("SECRET")) {
+	for secret := range strings.FieldsSeq(os.Getenv("SECRET")) {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, "whsec_"))
 		if err != nil {
 			log.Fatal(err)

@@ -7,10 +7,11 @@ task when that has failed, and ends when it has been sent back and has succeeded
 import sys
 import time
 
-import warren_celery
 from celery import Celery, chord
 from celery.contrib.testing.worker import start_worker
 from kombu import Queue
+
+import warren_celery
 
 app = Celery("shop", broker=sys.argv[1], backend=f"warren_celery:Results+{sys.argv[2]}")
 app.conf.task_default_queue = "jobs"

@@ -3,10 +3,11 @@
 import sys
 import time
 
-import warren_celery
 from celery import Celery
 from celery.contrib.testing.worker import start_worker
 from kombu import Queue
+
+import warren_celery
 
 app = Celery("shop", broker=sys.argv[1], backend=f"warren_celery:Results+{sys.argv[2]}")
 app.conf.task_default_queue = "jobs"

@@ -10,8 +10,7 @@ import { startPayouts } from './payouts.ts';
 import { startShop } from './shop-traffic.ts';
 
 /**
- * Makes the pictures of the web UI for the README and the manual, from a cluster with the traffic of a shop. It needs Chromium, and Celery
- * in the Python that `PYTHON` names (default: that of Debian).
+ * Makes the pictures of the web UI for the README and the manual, from a cluster with the traffic of a shop. It needs Chromium and Python.
  *
  *   node scripts/pictures/make-pictures.ts [--seconds 180] [--nodes 3] [--out docs/operate]
  *

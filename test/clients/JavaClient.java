@@ -383,7 +383,7 @@ public class JavaClient {
         AMQP.BasicProperties sent = new AMQP.BasicProperties.Builder().correlationId(asked.getCorrelationId()).build();
         serving.basicPublish("", asked.getReplyTo(), sent, bytes(new String(request.getBody()).repeat(2)));
       }, tag -> {});
-      RpcClient client = new RpcClient(connect(0), "", queue, 10_000);
+      RpcClient client = new RpcClient(new RpcClientParams().channel(connect(0)).exchange("").routingKey(queue).timeout(10_000));
       check(client.stringCall("2").equals("22"), "another answer");
       serving.queueDelete(queue);
     });

@@ -3,6 +3,7 @@
 Celery itself refuses chords on the rpc result backend, whatever the broker; that is shown, and chords with results in files.
 """
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -27,7 +28,21 @@ workers = []
 
 def start_worker(number, *options, **more):
     """Celery's own command line, in a process group of its own."""
-    command = [sys.executable, "-m", "celery", "-A", "celery_tasks", "worker", "-c", "2", "-l", "ERROR", "-n", f"w{len(workers)}@%h", *options]
+    command = [
+        sys.executable,
+        "-m",
+        "celery",
+        "-A",
+        "celery_tasks",
+        "worker",
+        "-c",
+        "2",
+        "-l",
+        "ERROR",
+        "-n",
+        f"w{len(workers)}@%h",
+        *options,
+    ]
     environment = {**os.environ, "CLIENTS_BROKER": urls[number % len(urls)], "C_FORCE_ROOT": "1", **more}
     worker = subprocess.Popen(command, cwd=HERE, env=environment, stdout=subprocess.DEVNULL, start_new_session=True)
     workers.append(worker)
@@ -35,10 +50,8 @@ def start_worker(number, *options, **more):
 
 
 def kill(worker):
-    try:
+    with contextlib.suppress(ProcessLookupError):
         os.killpg(worker.pid, signal.SIGKILL)
-    except ProcessLookupError:
-        pass
     worker.wait()
 
 
@@ -82,8 +95,10 @@ def _():
     with tempfile.TemporaryDirectory() as folder:
         backend = f"file://{folder}"
         worker = start_worker(1, CLIENTS_BACKEND=backend)
-        code = "import celery_tasks as t; from celery import chord; " \
-            "print(chord([t.add.s(i, i) for i in range(5)])(t.total.s()).get(timeout=%d))" % LIMIT_SECONDS
+        code = (
+            "import celery_tasks as t; from celery import chord; "
+            f"print(chord([t.add.s(i, i) for i in range(5)])(t.total.s()).get(timeout={LIMIT_SECONDS}))"
+        )
         environment = {**os.environ, "CLIENTS_BACKEND": backend}
         output = subprocess.run([sys.executable, "-c", code], cwd=HERE, env=environment, capture_output=True, text=True)
         kill(worker)
@@ -112,7 +127,10 @@ def _():
     for _ in range(10):
         tasks.now.apply_async(countdown=600, queue="later-reports")
     results = [tasks.add.apply_async((i, i), queue=queue) for i in range(5) for queue in queues]
-    check([result.get(timeout=LIMIT_SECONDS) for result in results] == [2 * i for i in range(5) for _ in queues], "other results")
+    check(
+        [result.get(timeout=LIMIT_SECONDS) for result in results] == [2 * i for i in range(5) for _ in queues],
+        "other results",
+    )
     kill(worker)
 
 

@@ -114,7 +114,20 @@ def _():
 
 @behaviours.add("a-deploy-and-a-rollback-of-celery-fail-no-job")
 def _():
-    command = [sys.executable, "-m", "celery", "-A", "deploys_tasks", "worker", "-c", "1", "-l", "ERROR", "--without-mingle", "--without-gossip"]
+    command = [
+        sys.executable,
+        "-m",
+        "celery",
+        "-A",
+        "deploys_tasks",
+        "worker",
+        "-c",
+        "1",
+        "-l",
+        "ERROR",
+        "--without-mingle",
+        "--without-gossip",
+    ]
     deploy(
         "deploys-of-celery",
         lambda release, done: Worker([*command, "-n", f"{release}@%h"], done, DEPLOYS_RELEASE=release),

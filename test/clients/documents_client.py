@@ -11,7 +11,6 @@ import tempfile
 import time
 
 import pika
-
 from behaviours import Behaviours, check
 
 with open(sys.argv[1], encoding="utf-8") as file:
@@ -72,11 +71,13 @@ def _():
 
         # As the program `celery` does, `-P` does not add the folder to the path of imports.
         command = [sys.executable, "-P", "-m", "celery", "-A", "shop", "worker", "-c", "1", "-l", "CRITICAL"]
-        worker = subprocess.Popen(command, cwd=folder, env={**os.environ, "C_FORCE_ROOT": "1"}, stdout=subprocess.DEVNULL)
+        worker = subprocess.Popen(
+            command, cwd=folder, env={**os.environ, "C_FORCE_ROOT": "1"}, stdout=subprocess.DEVNULL
+        )
         try:
             task = client.post("/reports").json["task"]
             check(make_report.AsyncResult(task).get(timeout=LIMIT_SECONDS) == {"month": "december"}, "another result")
-            # Workers of Celery 5.6 do this for each revoked task.
+            # Workers do this for each revoked task.
             app.backend.mark_as_revoked(task, reason="revoked", store_result=True)
             shows(task, "SUCCESS: {&#39;month&#39;: &#39;december&#39;}")
             failed = make_report.delay("smarch")
@@ -96,7 +97,9 @@ def _():
             for task in waiting.id, busy.id:
                 client.delete(f"/reports/{task}")
                 shows(task, "REVOKED")
-            check(make_report.delay("march").get(timeout=LIMIT_SECONDS) == {"month": "march"}, "the worker is still busy")
+            check(
+                make_report.delay("march").get(timeout=LIMIT_SECONDS) == {"month": "march"}, "the worker is still busy"
+            )
             shows("never%20was%3Fwait=x", "PENDING")
         finally:
             os.kill(worker.pid, signal.SIGTERM)
@@ -114,7 +117,9 @@ def _():
     channel.queue_declare("mails", durable=True)
     job = pika.BasicProperties(message_id="news", delivery_mode=2)
     channel.basic_publish("", "mails", json.dumps({"receivers": list(range(250))}), job)
-    sample = samples["docs/use/long-jobs.md, Python"].replace("amqp://shop:secret@10.0.0.1:5672", f"{urls[0]}/%2F?heartbeat=2")
+    sample = samples["docs/use/long-jobs.md, Python"].replace(
+        "amqp://shop:secret@10.0.0.1:5672", f"{urls[0]}/%2F?heartbeat=2"
+    )
     sent, around = [], {}
 
     def send(receiver):

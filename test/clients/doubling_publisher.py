@@ -22,6 +22,6 @@ for _ in range(2):
                 properties = pika.BasicProperties(message_id=str(number), delivery_mode=2)
                 channel.basic_publish("", queue, str(number).encode(), properties)
                 break
-            except (exceptions.AMQPError, OSError):
+            except exceptions.AMQPError, OSError:
                 channel = None
                 time.sleep(0.1)

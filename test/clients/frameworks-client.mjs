@@ -7,6 +7,7 @@ import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import amqp from 'amqplib';
+import { providePython } from './libraries.ts';
 import { behaviour, check, until } from './node-behaviours.mjs';
 import { declareQueues } from './sample-queues.mjs';
 
@@ -14,6 +15,7 @@ const [folder, name, file, ...urls] = process.argv.slice(2);
 const samples = JSON.parse(readFileSync(file, 'utf8'));
 const ROOT = join(import.meta.dirname, '../..');
 const LIMIT_MS = 60_000;
+const PYTHON = providePython();
 
 /** A program in JavaScript that calls the publisher of a sample. */
 const calling = module => (order, customer) => [
@@ -55,9 +57,8 @@ const PAGES = {
       'publisher.py': 'celery.md, Publisher',
       'publisher.js': 'celery.md, Publish from Node.js',
     },
-    worker: ['/usr/bin/python3', '-m', 'celery', '-A', 'shop', 'worker', '-c', '2'],
-    publish: (order, customer) =>
-      order === 17 ? ['/usr/bin/python3', 'publisher.py'] : calling('publisher.js')(order, customer),
+    worker: [PYTHON, '-m', 'celery', '-A', 'shop', 'worker', '-c', '2'],
+    publish: (order, customer) => (order === 17 ? [PYTHON, 'publisher.py'] : calling('publisher.js')(order, customer)),
   },
 };
 const page = PAGES[name];

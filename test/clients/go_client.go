@@ -109,7 +109,7 @@ func main() {
 		queue, channel := name(), open(0)
 		declare(channel, queue)
 		var bodies [][]byte
-		for i := 0; i < 50; i++ {
+		for i := range 50 {
 			bodies = append(bodies, []byte(fmt.Sprint(i)))
 		}
 		publishConfirmed(channel, queue, bodies...)
@@ -123,7 +123,7 @@ func main() {
 		channel := open(0)
 		queue := must(channel.QueueDeclare("", false, false, true, false, nil)).Name
 		headers := amqp.Table{
-			"text": "é", "number": int64(1) << 40, "true": true, "list": []interface{}{int32(1), "two"},
+			"text": "é", "number": int64(1) << 40, "true": true, "list": []any{int32(1), "two"},
 			"table": amqp.Table{"deep": 1.5}, "none": nil,
 		}
 		publish(channel, "", queue, amqp.Publishing{
@@ -162,13 +162,13 @@ func main() {
 	behaviour("prefetch-bounds-what-is-unacknowledged", func() {
 		channel := open(1)
 		queue := must(channel.QueueDeclare(name(), false, true, false, false, nil)).Name
-		for i := 0; i < 10; i++ {
+		for i := range 10 {
 			publish(channel, "", queue, amqp.Publishing{Body: []byte{byte(i)}})
 		}
 		try(channel.Qos(3, 0, false))
 		deliveries := must(channel.Consume(queue, "", false, false, false, false, nil))
 		take := func() (last amqp.Delivery) {
-			for i := 0; i < 3; i++ {
+			for range 3 {
 				last = receive(deliveries)
 			}
 			must(channel.QueueInspect(queue))
@@ -206,7 +206,7 @@ func main() {
 	behaviour("exchanges-route-by-their-type", func() {
 		channel := open(0)
 		queues := []string{}
-		for i := 0; i < 2; i++ {
+		for range 2 {
 			queues = append(queues, must(channel.QueueDeclare("", false, false, true, false, nil)).Name)
 		}
 		for _, c := range []struct {
@@ -433,7 +433,7 @@ func main() {
 		check(string(kept.Body) == "new", string(kept.Body))
 		try(kept.Reject(false))
 		for i, d := range drain(channel, dead, 2) {
-			death := d.Headers["x-death"].([]interface{})[0].(amqp.Table)
+			death := d.Headers["x-death"].([]any)[0].(amqp.Table)
 			text := fmt.Sprint(string(d.Body), " ", death["reason"])
 			check(text == []string{"old maxlen", "new rejected"}[i], text)
 		}
@@ -449,9 +449,9 @@ func main() {
 		must(channel.QueueDeclare(waiting, true, false, false, false, arguments))
 		deliveries := must(channel.Consume(queue, "", false, false, false, false, nil))
 		publish(channel, "", queue, amqp.Publishing{Body: []byte("again")})
-		for wanted := int64(0); wanted < 3; wanted++ {
+		for wanted := range int64(3) {
 			d, count := receive(deliveries), int64(0)
-			deaths, _ := d.Headers["x-death"].([]interface{})
+			deaths, _ := d.Headers["x-death"].([]any)
 			for _, each := range deaths {
 				death := each.(amqp.Table)
 				if death["queue"] == queue && death["reason"] == "rejected" {

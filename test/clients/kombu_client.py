@@ -1,12 +1,11 @@
 """The list of behaviours (behaviours.ts) with kombu: arguments are three broker URLs; one line per behaviour on standard output."""
 
-import socket
+import contextlib
 import sys
 
 from amqp import exceptions
-from kombu import Connection, Consumer, Exchange, Producer, Queue, binding
-
 from behaviours import Behaviours, check, name
+from kombu import Connection, Consumer, Exchange, Producer, Queue, binding
 
 urls = sys.argv[1:4]
 behaviours = Behaviours()
@@ -48,7 +47,15 @@ def _():
     connection = connect()
     queue = declared(connection)
     headers = {"text": "é", "number": 2**40, "true": True, "list": [1, "two"], "table": {"deep": 1.5}, "none": None}
-    sent = {"correlation_id": "c", "reply_to": "r", "message_id": "m", "type": "t", "user_id": "guest", "app_id": "a", "priority": 3}
+    sent = {
+        "correlation_id": "c",
+        "reply_to": "r",
+        "message_id": "m",
+        "type": "t",
+        "user_id": "guest",
+        "app_id": "a",
+        "priority": 3,
+    }
     Producer(connection).publish(b"\x00\xff", routing_key=queue.name, headers=headers, expiration=60, **sent)
     message = drain(connection, queue, 1)[0]
     check(bytes(message.body) == b"\x00\xff", f"body {message.body}")
@@ -89,10 +96,8 @@ def _():
     def receive(count):
         while len(messages) < count:
             connection.drain_events(timeout=30)
-        try:
+        with contextlib.suppress(TimeoutError):
             connection.drain_events(timeout=0.5)
-        except socket.timeout:
-            pass
         check(len(messages) == count, f"{len(messages)} messages instead of {count}")
 
     with Consumer(connection, [queue], on_message=messages.append, prefetch_count=3, auto_declare=False):
@@ -117,12 +122,24 @@ def _():
     owner = connect()
     queue = declared(owner)
     missing = f"{queue.name}-missing"
-    refused(exceptions.NotFound, f"NOT_FOUND - no queue '{missing}' in vhost '/'", lambda c: Queue(missing, channel=c).queue_declare(passive=True))
-    refused(exceptions.PreconditionFailed, f"inequivalent arg 'durable' for queue '{queue.name}' in vhost '/'",
-            lambda c: Queue(queue.name, durable=False, channel=c).queue_declare(), 1)
+    refused(
+        exceptions.NotFound,
+        f"NOT_FOUND - no queue '{missing}' in vhost '/'",
+        lambda c: Queue(missing, channel=c).queue_declare(passive=True),
+    )
+    refused(
+        exceptions.PreconditionFailed,
+        f"inequivalent arg 'durable' for queue '{queue.name}' in vhost '/'",
+        lambda c: Queue(queue.name, durable=False, channel=c).queue_declare(),
+        1,
+    )
     exclusive = declared(owner, exclusive=True).name
-    refused(exceptions.ResourceLocked, f"cannot obtain exclusive access to locked queue '{exclusive}'",
-            lambda c: Queue(exclusive, exclusive=True, channel=c).queue_declare(passive=True), 2)
+    refused(
+        exceptions.ResourceLocked,
+        f"cannot obtain exclusive access to locked queue '{exclusive}'",
+        lambda c: Queue(exclusive, exclusive=True, channel=c).queue_declare(passive=True),
+        2,
+    )
     refused(exceptions.AccessRefused, "ACCESS_REFUSED", lambda c: Queue("amq.mine", channel=c).queue_declare())
 
     def unknown_tag(channel):
@@ -138,7 +155,9 @@ def _():
     connection = connect()
     producer = Producer(connection)
     for kind, keys, routed, missed in (
-        ("direct", ("a", "b"), "a", "c"), ("topic", ("*.x.#", "y.#"), "1.x.2.3", "1.z"), ("fanout", ("", "q"), "any", None),
+        ("direct", ("a", "b"), "a", "c"),
+        ("topic", ("*.x.#", "y.#"), "1.x.2.3", "1.z"),
+        ("fanout", ("", "q"), "any", None),
     ):
         exchange = Exchange(name(), kind, durable=False, auto_delete=True)
         queues = [declared(connection, exchange=exchange, routing_key=key, exclusive=True) for key in keys]
@@ -245,7 +264,11 @@ def _():
     queue.cancel("first")
     queue.queue_declare(passive=True)
     queue.cancel("second")
-    refused(exceptions.NotFound, f"no queue '{queue.name}'", lambda c: Queue(queue.name, channel=c).queue_declare(passive=True))
+    refused(
+        exceptions.NotFound,
+        f"no queue '{queue.name}'",
+        lambda c: Queue(queue.name, channel=c).queue_declare(passive=True),
+    )
 
 
 @behaviours.add("a-queue-in-use-or-with-messages-is-not-deleted-on-condition")
@@ -253,15 +276,30 @@ def _():
     connection = connect()
     queue = declared(connection)
     Producer(connection).publish("x", routing_key=queue.name)
-    refused(exceptions.PreconditionFailed, f"queue '{queue.name}' in vhost '/' not empty", lambda c: Queue(queue.name, channel=c).delete(if_empty=True), 1)
+    refused(
+        exceptions.PreconditionFailed,
+        f"queue '{queue.name}' in vhost '/' not empty",
+        lambda c: Queue(queue.name, channel=c).delete(if_empty=True),
+        1,
+    )
     queue.purge()
     queue.consume("user", callback=lambda message: None)
-    refused(exceptions.PreconditionFailed, f"queue '{queue.name}' in vhost '/' in use", lambda c: Queue(queue.name, channel=c).delete(if_unused=True), 1)
+    refused(
+        exceptions.PreconditionFailed,
+        f"queue '{queue.name}' in vhost '/' in use",
+        lambda c: Queue(queue.name, channel=c).delete(if_unused=True),
+        1,
+    )
     queue.cancel("user")
     queue.delete(if_unused=True, if_empty=True)
     exchange = Exchange(name(), "fanout", durable=False)
     declared(connection, exchange=exchange, exclusive=True)
-    refused(exceptions.PreconditionFailed, f"exchange '{exchange.name}' in vhost '/' in use", lambda c: exchange(c).delete(if_unused=True), 1)
+    refused(
+        exceptions.PreconditionFailed,
+        f"exchange '{exchange.name}' in vhost '/' in use",
+        lambda c: exchange(c).delete(if_unused=True),
+        1,
+    )
     exchange(connection.default_channel).delete()
 
 
@@ -299,7 +337,10 @@ def _():
     producer.publish("missed", exchange=source, routing_key="b.c")
     producer.publish("routed", exchange=source, routing_key="a.b")
     message = drain(connection, queue, 1)[0]
-    check(message.body == "routed" and message.delivery_info["exchange"] == source.name, f"{message.body} {message.delivery_info}")
+    check(
+        message.body == "routed" and message.delivery_info["exchange"] == source.name,
+        f"{message.body} {message.delivery_info}",
+    )
     destination.unbind_from(source, routing_key="a.*")
     producer.publish("x", exchange=source, routing_key="a.b", mandatory=True)
     check(returned, "routed after the unbind")
@@ -312,7 +353,9 @@ def _():
     connection = connect()
     alternate = Exchange(name(), "fanout", durable=False)
     queue = declared(connection, exchange=alternate, exclusive=True)
-    exchange = Exchange(name(), "direct", durable=False, arguments={"alternate-exchange": alternate.name})(connection.default_channel)
+    exchange = Exchange(name(), "direct", durable=False, arguments={"alternate-exchange": alternate.name})(
+        connection.default_channel
+    )
     exchange.declare()
     Producer(connection).publish("caught", exchange=exchange, routing_key="nobody", mandatory=True)
     check(drain(connection, queue, 1)[0].body == "caught", "another message")
@@ -324,7 +367,13 @@ def _():
 def _():
     client, server, answers = connect(0), connect(1), []
     queue = declared(server)
-    with Consumer(client, [Queue("amq.rabbitmq.reply-to", no_ack=True)], on_message=answers.append, no_ack=True, auto_declare=False):
+    with Consumer(
+        client,
+        [Queue("amq.rabbitmq.reply-to", no_ack=True)],
+        on_message=answers.append,
+        no_ack=True,
+        auto_declare=False,
+    ):
         Producer(client.default_channel).publish("2", routing_key=queue.name, reply_to="amq.rabbitmq.reply-to")
         request = drain(server, queue, 1)[0]
         Producer(server).publish(request.body * 2, routing_key=request.properties["reply_to"])
@@ -337,7 +386,9 @@ def _():
 def _():
     connection = connect()
     dead = declared(connection)
-    queue = declared(connection, max_length=1, queue_arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead.name})
+    queue = declared(
+        connection, max_length=1, queue_arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead.name}
+    )
     producer = Producer(connection)
     producer.publish("old", routing_key=queue.name)
     producer.publish("new", routing_key=queue.name)
@@ -361,7 +412,9 @@ def _():
 
     def take(message):
         deaths = message.headers.get("x-death", [])
-        counts.append(sum(death["count"] for death in deaths if death["queue"] == queue.name and death["reason"] == "rejected"))
+        counts.append(
+            sum(death["count"] for death in deaths if death["queue"] == queue.name and death["reason"] == "rejected")
+        )
         if len(counts) == 3:
             message.ack()
         else:

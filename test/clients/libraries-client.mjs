@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import amqp from 'amqplib';
+import { goModule, JAVAC, provideJars, providePython } from './libraries.ts';
 import { behaviour, check, until } from './node-behaviours.mjs';
 import { declareQueues } from './sample-queues.mjs';
 
@@ -14,8 +15,7 @@ const [file, ...urls] = process.argv.slice(2);
 const samples = JSON.parse(readFileSync(file, 'utf8'));
 const EXAMPLES = join(import.meta.dirname, '../../examples/libraries');
 const folder = mkdtempSync(join(tmpdir(), 'libraries-'));
-const JARS = ['amqp-client', 'slf4j-api', 'slf4j-nop'].map(jar => `/usr/share/java/${jar}.jar`).join(':');
-const GO = { GO111MODULE: 'off', GOPATH: '/usr/share/gocode', GOCACHE: join(folder, 'go-cache') };
+const JARS = provideJars();
 /** For each worker. It is stopped when it has done some of them. */
 const JOBS = 20;
 const RESTARTS = 6;
@@ -96,7 +96,7 @@ def work(body)
 end
 `;
 
-const PYTHON = '/usr/bin/python3';
+const PYTHON = providePython();
 
 /** The file of each program of examples/libraries, or the heading of its sample, its text or other files with `work`, and the commands that build and run it. */
 const PROGRAMS = {
@@ -113,13 +113,13 @@ const PROGRAMS = {
   java: {
     path: 'Jobs.java',
     text: code => code.replace('public class Jobs {\n', JAVA_WORK),
-    build: ['javac', '-cp', JARS, 'Jobs.java'],
+    build: [...JAVAC, '-cp', JARS, 'Jobs.java'],
     run: ['java', '-cp', `${JARS}:.`, 'Jobs'],
   },
   go: {
     path: 'jobs.go',
-    files: { 'work.go': GO_WORK },
-    build: ['go', 'build', '-o', 'jobs', 'jobs.go', 'work.go'],
+    files: { ...goModule(), 'work.go': GO_WORK },
+    build: ['go', 'build', '-o', 'jobs'],
     run: ['./jobs'],
   },
   ruby: {
@@ -154,7 +154,7 @@ function place(name, { sample, path, text = code => code, files = {} }, url) {
 }
 
 function start([command, ...words], directory) {
-  const env = { ...process.env, ...GO, C_FORCE_ROOT: '1' };
+  const env = { ...process.env, C_FORCE_ROOT: '1' };
   const child = spawn(command, words, { cwd: directory, env, stdio: ['ignore', 'ignore', 'pipe'] });
   const worker = { child, errors: '', ended: once(child, 'exit') };
   child.stderr.on('data', chunk => (worker.errors += chunk));

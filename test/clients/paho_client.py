@@ -1,12 +1,12 @@
 """Paho over the death of the node that it is connected to: arguments are the URLs of three nodes; `kill N` asks for kill -9 of one."""
 
+import contextlib
 import queue
 import sys
 import time
 from urllib.parse import urlparse
 
 import paho.mqtt.client as mqtt
-
 from behaviours import Behaviours, check, name
 
 urls = [urlparse(url) for url in sys.argv[1:4]]
@@ -16,7 +16,7 @@ LIMIT = 30
 
 def connect(number=0, client_id=None, clean=True, protocol=mqtt.MQTTv311, will=None):
     options = {} if protocol == mqtt.MQTTv5 else {"clean_session": clean}
-    client = mqtt.Client(client_id or name(), protocol=protocol, **options)
+    client = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, client_id or name(), protocol=protocol, **options)
     client.username_pw_set(urls[number].username, urls[number].password)
     client.reconnect_delay_set(1, 1)
     if will:
@@ -84,10 +84,8 @@ def _():
     seen = {"0"}
     end = time.monotonic() + 2 * LIMIT
     while len(seen) < 300 and time.monotonic() < end:
-        try:
+        with contextlib.suppress(queue.Empty):
             seen.add(subscriber.messages.get(timeout=1).payload.decode())
-        except queue.Empty:
-            pass
     check(len(seen) == 300, f"{len(seen)} of 300 messages")
     leave(subscriber, publisher)
 

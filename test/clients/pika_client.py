@@ -6,9 +6,8 @@ import time
 import uuid
 
 import pika
-from pika import exceptions
-
 from behaviours import Behaviours, check, name
+from pika import exceptions
 
 urls = sys.argv[1:4]
 behaviours = Behaviours()
@@ -57,8 +56,17 @@ def _():
     channel = connection.channel()
     channel.queue_declare(queue)
     sent = pika.BasicProperties(
-        content_type="text/plain", content_encoding="utf-8", priority=3, correlation_id="c", reply_to="r",
-        expiration="60000", message_id="m", timestamp=1_700_000_000, type="t", user_id="guest", app_id="a",
+        content_type="text/plain",
+        content_encoding="utf-8",
+        priority=3,
+        correlation_id="c",
+        reply_to="r",
+        expiration="60000",
+        message_id="m",
+        timestamp=1_700_000_000,
+        type="t",
+        user_id="guest",
+        app_id="a",
         headers={"text": "é", "number": 2**40, "true": True, "list": [1, "two"], "table": {"deep": 5}, "none": None},
     )
     channel.basic_publish("", queue, b"\x00\xff", sent)
@@ -131,13 +139,24 @@ def _():
     queue = name()
     owner = connect().channel()
     owner.queue_declare(queue, durable=True)
-    closed_with(404, f"NOT_FOUND - no queue '{queue}-missing' in vhost '/'",
-                lambda channel: channel.queue_declare(f"{queue}-missing", passive=True))
-    closed_with(406, f"PRECONDITION_FAILED - inequivalent arg 'durable' for queue '{queue}' in vhost '/'",
-                lambda channel: channel.queue_declare(queue, durable=False), 1)
+    closed_with(
+        404,
+        f"NOT_FOUND - no queue '{queue}-missing' in vhost '/'",
+        lambda channel: channel.queue_declare(f"{queue}-missing", passive=True),
+    )
+    closed_with(
+        406,
+        f"PRECONDITION_FAILED - inequivalent arg 'durable' for queue '{queue}' in vhost '/'",
+        lambda channel: channel.queue_declare(queue, durable=False),
+        1,
+    )
     exclusive = owner.queue_declare("", exclusive=True).method.queue
-    closed_with(405, f"RESOURCE_LOCKED - cannot obtain exclusive access to locked queue '{exclusive}'",
-                lambda channel: channel.queue_declare(exclusive, passive=True), 2)
+    closed_with(
+        405,
+        f"RESOURCE_LOCKED - cannot obtain exclusive access to locked queue '{exclusive}'",
+        lambda channel: channel.queue_declare(exclusive, passive=True),
+        2,
+    )
     closed_with(403, "ACCESS_REFUSED", lambda channel: channel.queue_declare("amq.mine"))
 
     def unknown_tag(channel):
@@ -154,11 +173,13 @@ def _():
     suffix = uuid.uuid4().hex
     queues = [channel.queue_declare("", exclusive=True).method.queue for _ in range(2)]
     for kind, keys, routed, missed in (
-        ("direct", ("a", "b"), "a", "c"), ("topic", ("*.x.#", "y.#"), "1.x.2.3", "1.z"), ("fanout", ("", "q"), "any", None),
+        ("direct", ("a", "b"), "a", "c"),
+        ("topic", ("*.x.#", "y.#"), "1.x.2.3", "1.z"),
+        ("fanout", ("", "q"), "any", None),
     ):
         exchange = f"{kind}-{suffix}"
         channel.exchange_declare(exchange, kind, auto_delete=True)
-        for queue, key in zip(queues, keys):
+        for queue, key in zip(queues, keys, strict=False):
             channel.queue_bind(queue, exchange, key)
         channel.basic_publish(exchange, routed, kind.encode())
         if missed is not None:
@@ -276,16 +297,31 @@ def _():
     channel.queue_declare(queue, durable=True)
     channel.confirm_delivery()
     channel.basic_publish("", queue, b"x")
-    closed_with(406, f"PRECONDITION_FAILED - queue '{queue}' in vhost '/' not empty", lambda other: other.queue_delete(queue, if_empty=True), 1)
+    closed_with(
+        406,
+        f"PRECONDITION_FAILED - queue '{queue}' in vhost '/' not empty",
+        lambda other: other.queue_delete(queue, if_empty=True),
+        1,
+    )
     channel.queue_purge(queue)
     tag = channel.basic_consume(queue, lambda *_: None)
-    closed_with(406, f"PRECONDITION_FAILED - queue '{queue}' in vhost '/' in use", lambda other: other.queue_delete(queue, if_unused=True), 1)
+    closed_with(
+        406,
+        f"PRECONDITION_FAILED - queue '{queue}' in vhost '/' in use",
+        lambda other: other.queue_delete(queue, if_unused=True),
+        1,
+    )
     channel.basic_cancel(tag)
     channel.queue_delete(queue, if_unused=True, if_empty=True)
     exchange = name()
     channel.exchange_declare(exchange, "fanout")
     channel.queue_bind(channel.queue_declare("", exclusive=True).method.queue, exchange)
-    closed_with(406, f"PRECONDITION_FAILED - exchange '{exchange}' in vhost '/' in use", lambda other: other.exchange_delete(exchange, if_unused=True), 1)
+    closed_with(
+        406,
+        f"PRECONDITION_FAILED - exchange '{exchange}' in vhost '/' in use",
+        lambda other: other.exchange_delete(exchange, if_unused=True),
+        1,
+    )
     channel.exchange_delete(exchange)
 
 
@@ -368,7 +404,9 @@ def _():
 def _():
     queue, dead, channel = name(), name(), connect().channel()
     channel.queue_declare(dead)
-    channel.queue_declare(queue, arguments={"x-max-length": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead})
+    channel.queue_declare(
+        queue, arguments={"x-max-length": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": dead}
+    )
     channel.basic_publish("", queue, b"old")
     channel.basic_publish("", queue, b"new")
     method, _, body = channel.basic_get(queue)
@@ -391,7 +429,9 @@ def _():
     for method, properties, _ in channel.consume(queue, inactivity_timeout=30):
         check(method is not None, f"{counts} within 30 s")
         deaths = (properties.headers or {}).get("x-death", [])
-        counts.append(sum(death["count"] for death in deaths if death["queue"] == queue and death["reason"] == "rejected"))
+        counts.append(
+            sum(death["count"] for death in deaths if death["queue"] == queue and death["reason"] == "rejected")
+        )
         if len(counts) == 3:
             channel.basic_ack(method.delivery_tag)
             break
@@ -443,8 +483,11 @@ def _():
     connection, seen = connect(1), []
     channel = connection.channel()
     channel.basic_qos(prefetch_count=5)
-    at = datetime.datetime.fromtimestamp(since, datetime.timezone.utc)
-    take = lambda _channel, _method, _properties, body: seen.append(body)
+    at = datetime.datetime.fromtimestamp(since, datetime.UTC)
+
+    def take(_channel, _method, _properties, body):
+        return seen.append(body)
+
     channel.basic_consume(f"amq.history.{queue}", take, arguments={"x-stream-offset": at})
     collect(connection, seen, 2)
     check(seen == [b"one", b"two"], f"{seen}")

@@ -1,13 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { JAVAC, provideJars, providePython } from './libraries.ts';
 
 /** A program in this folder that uses a third-party client library. */
 export interface Program {
   readonly name: string;
   /** Debian packages that it needs. */
   readonly packages: readonly string[];
-  /** Files that these packages install and the program uses; a missing one is a failure. A library from npm comes with the run. */
+  /** Files that these packages install and the program uses; a missing one is a failure. A library from any other registry comes with the run. */
   readonly needs: readonly string[];
   /** Compiles what has to be compiled into the folder, and returns the command without the URLs. */
   readonly command: (folder: string) => readonly string[];
@@ -15,26 +16,25 @@ export interface Program {
 
 const HERE = import.meta.dirname;
 
-export const python = (file: string) => (): readonly string[] => ['/usr/bin/python3', join(HERE, file)];
+export const python = (file: string) => (): readonly string[] => [providePython(), join(HERE, file)];
 
-/** Compiles with what Debian's packages bring, without asking the network. */
+/** For a library or a program from Debian. */
+export const debiansPython = (file: string) => (): readonly string[] => ['/usr/bin/python3', join(HERE, file)];
+
 export const go =
   (file: string) =>
   (folder: string): readonly string[] => {
     const program = join(folder, basename(file, '.go'));
-    const env = { ...process.env, GO111MODULE: 'off', GOPATH: '/usr/share/gocode', GOCACHE: join(folder, 'go-cache') };
-    execFileSync('go', ['build', '-o', program, join(HERE, file)], { env });
+    execFileSync('go', ['build', '-o', program, file], { cwd: HERE });
     return [program];
   };
-
-export const JAVA = ['amqp-client', 'slf4j-api', 'slf4j-nop'].map(jar => `/usr/share/java/${jar}.jar`);
 
 export const java =
   (file: string) =>
   (folder: string): readonly string[] => {
     const classes = join(folder, 'java');
-    const path = JAVA.join(':');
-    execFileSync('javac', ['-cp', path, '-d', classes, join(HERE, `${file}.java`)]);
+    const path = provideJars();
+    execFileSync(JAVAC[0], [...JAVAC.slice(1), '-cp', path, '-d', classes, join(HERE, `${file}.java`)]);
     return ['java', '-cp', `${path}:${classes}`, basename(file)];
   };
 
@@ -62,4 +62,10 @@ export function installPackages(packages: readonly string[]): void {
   };
   run('update');
   run('install', '--yes', '--no-install-recommends', ...packages);
+}
+
+export function provideRedis(mayInstall: boolean): void {
+  if (existsSync('/usr/bin/redis-server')) return;
+  if (!mayInstall) throw new Error('Redis cannot be found: --install fetches it');
+  installPackages(['redis-server']);
 }

@@ -1,11 +1,10 @@
 """The list of behaviours (behaviours.ts) with py-amqp: arguments are three broker URLs; one line per behaviour on standard output."""
 
-import socket
+import contextlib
 import sys
 from urllib.parse import urlparse
 
 import amqp
-
 from behaviours import Behaviours, check, name
 
 urls = sys.argv[1:4]
@@ -44,10 +43,25 @@ def _():
     queue, channel = name(), connect().channel()
     channel.queue_declare(queue)
     sent = {
-        "content_type": "text/plain", "content_encoding": "binary", "priority": 3, "correlation_id": "c", "reply_to": "r",
-        "expiration": "60000", "message_id": "m", "timestamp": 1_700_000_000, "type": "t",
-        "user_id": "guest", "app_id": "a",
-        "application_headers": {"text": "é", "number": 2**40, "true": True, "list": [1, "two"], "table": {"deep": 1.5}, "none": None},
+        "content_type": "text/plain",
+        "content_encoding": "binary",
+        "priority": 3,
+        "correlation_id": "c",
+        "reply_to": "r",
+        "expiration": "60000",
+        "message_id": "m",
+        "timestamp": 1_700_000_000,
+        "type": "t",
+        "user_id": "guest",
+        "app_id": "a",
+        "application_headers": {
+            "text": "é",
+            "number": 2**40,
+            "true": True,
+            "list": [1, "two"],
+            "table": {"deep": 1.5},
+            "none": None,
+        },
     }
     channel.basic_publish(amqp.Message(b"\x00\xff", **sent), routing_key=queue)
     message = drain(channel, queue, 1)[0]
@@ -92,10 +106,8 @@ def _():
     def receive(count):
         while len(tags) < count:
             connection.drain_events(timeout=30)
-        try:
+        with contextlib.suppress(TimeoutError):
             connection.drain_events(timeout=0.5)
-        except socket.timeout:
-            pass
         check(len(tags) == count, f"{len(tags)} messages instead of {count}")
 
     receive(3)
@@ -116,11 +128,24 @@ def refused(error, text, action, number=0):
 def _():
     queue, owner = name(), connect().channel()
     owner.queue_declare(queue, durable=True, auto_delete=False)
-    refused(amqp.NotFound, f"NOT_FOUND - no queue '{queue}-missing' in vhost '/'", lambda c: c.queue_declare(f"{queue}-missing", passive=True))
-    refused(amqp.PreconditionFailed, f"inequivalent arg 'durable' for queue '{queue}' in vhost '/'",
-            lambda c: c.queue_declare(queue, durable=False, auto_delete=False), 1)
+    refused(
+        amqp.NotFound,
+        f"NOT_FOUND - no queue '{queue}-missing' in vhost '/'",
+        lambda c: c.queue_declare(f"{queue}-missing", passive=True),
+    )
+    refused(
+        amqp.PreconditionFailed,
+        f"inequivalent arg 'durable' for queue '{queue}' in vhost '/'",
+        lambda c: c.queue_declare(queue, durable=False, auto_delete=False),
+        1,
+    )
     exclusive = owner.queue_declare("", exclusive=True).queue
-    refused(amqp.ResourceLocked, f"cannot obtain exclusive access to locked queue '{exclusive}'", lambda c: c.queue_declare(exclusive, passive=True), 2)
+    refused(
+        amqp.ResourceLocked,
+        f"cannot obtain exclusive access to locked queue '{exclusive}'",
+        lambda c: c.queue_declare(exclusive, passive=True),
+        2,
+    )
     refused(amqp.AccessRefused, "ACCESS_REFUSED", lambda c: c.queue_declare("amq.mine"))
 
     def unknown_tag(channel):
@@ -136,11 +161,13 @@ def _():
     channel = connect().channel()
     queues = [channel.queue_declare("", exclusive=True, auto_delete=False).queue for _ in range(2)]
     for kind, keys, routed, missed in (
-        ("direct", ("a", "b"), "a", "c"), ("topic", ("*.x.#", "y.#"), "1.x.2.3", "1.z"), ("fanout", ("", "q"), "any", None),
+        ("direct", ("a", "b"), "a", "c"),
+        ("topic", ("*.x.#", "y.#"), "1.x.2.3", "1.z"),
+        ("fanout", ("", "q"), "any", None),
     ):
         exchange = f"{kind}-{name()}"
         channel.exchange_declare(exchange, kind, auto_delete=True)
-        for queue, key in zip(queues, keys):
+        for queue, key in zip(queues, keys, strict=False):
             channel.queue_bind(queue, exchange, key)
         if missed is not None:
             channel.basic_publish(amqp.Message("missed"), exchange, missed)
@@ -256,16 +283,31 @@ def _():
     queue, channel = name(), connect().channel()
     channel.queue_declare(queue, durable=True, auto_delete=False)
     channel.basic_publish_confirm(amqp.Message("x"), routing_key=queue)
-    refused(amqp.PreconditionFailed, f"queue '{queue}' in vhost '/' not empty", lambda other: other.queue_delete(queue, if_empty=True), 1)
+    refused(
+        amqp.PreconditionFailed,
+        f"queue '{queue}' in vhost '/' not empty",
+        lambda other: other.queue_delete(queue, if_empty=True),
+        1,
+    )
     channel.queue_purge(queue)
     tag = channel.basic_consume(queue)
-    refused(amqp.PreconditionFailed, f"queue '{queue}' in vhost '/' in use", lambda other: other.queue_delete(queue, if_unused=True), 1)
+    refused(
+        amqp.PreconditionFailed,
+        f"queue '{queue}' in vhost '/' in use",
+        lambda other: other.queue_delete(queue, if_unused=True),
+        1,
+    )
     channel.basic_cancel(tag)
     channel.queue_delete(queue, if_unused=True, if_empty=True)
     exchange = name()
     channel.exchange_declare(exchange, "fanout", auto_delete=False)
     channel.queue_bind(channel.queue_declare("", exclusive=True).queue, exchange)
-    refused(amqp.PreconditionFailed, f"exchange '{exchange}' in vhost '/' in use", lambda other: other.exchange_delete(exchange, if_unused=True), 1)
+    refused(
+        amqp.PreconditionFailed,
+        f"exchange '{exchange}' in vhost '/' in use",
+        lambda other: other.exchange_delete(exchange, if_unused=True),
+        1,
+    )
     channel.exchange_delete(exchange)
 
 
@@ -304,7 +346,10 @@ def _():
     channel.basic_publish(amqp.Message("missed"), source, "b.c")
     channel.basic_publish(amqp.Message("routed"), source, "a.b")
     message = drain(channel, queue, 1)[0]
-    check(message.body == "routed" and message.delivery_info["exchange"] == source, f"{message.body} {message.delivery_info}")
+    check(
+        message.body == "routed" and message.delivery_info["exchange"] == source,
+        f"{message.body} {message.delivery_info}",
+    )
     channel.exchange_unbind(destination, source, "a.*")
     channel.events["basic_return"].add(lambda *_: returned.append(True))
     channel.basic_publish_confirm(amqp.Message("x"), source, "a.b", mandatory=True)
@@ -362,14 +407,18 @@ def _():
 @behaviours.add("a-rejected-message-waits-and-comes-back-counted")
 def _():
     queue, waiting, channel, counts = name(), name(), connect().channel(), []
-    channel.queue_declare(queue, auto_delete=False, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": waiting})
+    channel.queue_declare(
+        queue, auto_delete=False, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": waiting}
+    )
     arguments = {"x-message-ttl": 100, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue}
     channel.queue_declare(waiting, auto_delete=False, arguments=arguments)
     channel.basic_publish(amqp.Message("again"), routing_key=queue)
 
     def take(message):
         deaths = (message.headers or {}).get("x-death", [])
-        counts.append(sum(death["count"] for death in deaths if death["queue"] == queue and death["reason"] == "rejected"))
+        counts.append(
+            sum(death["count"] for death in deaths if death["queue"] == queue and death["reason"] == "rejected")
+        )
         if len(counts) == 3:
             channel.basic_ack(message.delivery_tag)
         else:

@@ -6,11 +6,10 @@ import time
 import uuid
 from urllib.parse import quote, urlparse
 
+from behaviours import Behaviours, check, name
 from proton import Delivery, Message, ProtonException, symbol
 from proton.reactor import AtMostOnce, LinkOption
 from proton.utils import BlockingConnection, SendException
-
-from behaviours import Behaviours, check, name
 
 urls = [urlparse(url) for url in sys.argv[1:4]]
 behaviours = Behaviours()
@@ -77,7 +76,9 @@ def _():
         sender.send(Message(body={"number": i, "text": f"é{i}"}, properties={"i": i}, durable=True))
     for i in range(20):
         message = receiver.receive(timeout=LIMIT)
-        check(message.body == {"number": i, "text": f"é{i}"} and message.properties["i"] == i, f"{message} instead of {i}")
+        check(
+            message.body == {"number": i, "text": f"é{i}"} and message.properties["i"] == i, f"{message} instead of {i}"
+        )
         receiver.accept()
     sending.close()
     receiving.close()

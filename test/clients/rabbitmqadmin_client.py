@@ -71,7 +71,9 @@ def publishes():
 def exports():
     target = name()
     admin("declare", "queue", f"name={target}", "durable=true")
-    admin("declare", "policy", f"name={target}", f"pattern=^{target}$", 'definition={"max-length": 7}', "apply-to=queues")
+    admin(
+        "declare", "policy", f"name={target}", f"pattern=^{target}$", 'definition={"max-length": 7}', "apply-to=queues"
+    )
     with tempfile.TemporaryDirectory() as folder:
         file = os.path.join(folder, "definitions.json")
         admin("export", file)
@@ -100,7 +102,9 @@ def scripts():
     check(stream in names and "name" not in names, f"the list is {names}")
     admin("delete", "queue", f"name={stream}")
     login = f"{url.username}:{url.password}@{url.hostname}:{url.port}"
-    check("guest" in run("-U", f"http://{login}", "list", "users", "name").stdout, "the login of the address is not used")
+    check(
+        "guest" in run("-U", f"http://{login}", "list", "users", "name").stdout, "the login of the address is not used"
+    )
     with tempfile.TemporaryDirectory() as folder:
         file = os.path.join(folder, "admin.conf")
         with open(file, "w", encoding="utf8") as out:
@@ -110,7 +114,14 @@ def scripts():
             ("a missing section", "-c", file, "-N", "production", "list", "queues"),
             ("a port without TLS", "-c", file, "-N", "tls", "list", "queues"),
         ]:
-            refused = run("-u", url.username, "-p", url.password, *([] if "-c" in arguments else ["-P", str(url.port)]), *arguments)
+            refused = run(
+                "-u",
+                url.username,
+                "-p",
+                url.password,
+                *([] if "-c" in arguments else ["-P", str(url.port)]),
+                *arguments,
+            )
             check(refused.returncode != 0, f"{what} is accepted: {refused.stdout}")
 
 

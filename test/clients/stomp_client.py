@@ -6,7 +6,6 @@ import time
 from urllib.parse import urlparse
 
 import stomp
-
 from behaviours import Behaviours, check, name
 
 urls = [urlparse(url) for url in sys.argv[1:4]]

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { connect } from 'amqplib';
 import { disown, own } from '../harness/nodes/owned-processes.ts';
-import { go, JAVA, java, npm, type Program, python } from './programs.ts';
+import { go, java, npm, type Program, python } from './programs.ts';
 
 /** Publishes jobs and works on them with a client library as it comes, as fast as that goes. */
 export interface WorkerProgram extends Program {
@@ -32,22 +32,22 @@ export const WORKER_PROGRAMS: readonly WorkerProgram[] = [
   {
     name: 'pika',
     speaks: 'amqp',
-    packages: ['python3-pika'],
-    needs: ['/usr/bin/python3', '/usr/lib/python3/dist-packages/pika'],
+    packages: [],
+    needs: [],
     command: python('workers/pika_worker.py'),
   },
   {
     name: 'Java client',
     speaks: 'amqp',
-    packages: ['librabbitmq-client-java', 'default-jdk-headless'],
-    needs: ['/usr/bin/javac', ...JAVA],
+    packages: [],
+    needs: [],
     command: java('workers/JavaWorker'),
   },
   {
     name: 'amqp091-go',
     speaks: 'amqp',
-    packages: ['golang-github-rabbitmq-amqp091-go-dev', 'golang-go'],
-    needs: ['/usr/bin/go', '/usr/share/gocode/src/github.com/rabbitmq/amqp091-go'],
+    packages: [],
+    needs: [],
     command: go('workers/go_worker.go'),
   },
   { name: 'warren-client', speaks: 'grpc', packages: [], needs: [], command: node('warren-worker.mjs') },

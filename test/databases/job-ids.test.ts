@@ -6,6 +6,7 @@ import { type ConfirmChannel, connect as connectAmqp } from 'amqplib';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect, type Jobs, type Warren } from '../../src/client/client.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
+import { providePython } from '../clients/libraries.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { STATES, TABLE, type Way } from '../harness/load/job-id-cases.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';
@@ -35,7 +36,7 @@ interface Site {
 }
 
 const ROOT = join(import.meta.dirname, '../..');
-const PYTHON = '/usr/bin/python3';
+const PYTHON = providePython();
 const HOUR_MS = 3_600_000;
 const LOCAL = 'amqp://';
 

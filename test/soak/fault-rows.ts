@@ -42,7 +42,7 @@ export const FAULTS: readonly Row[] = [
     shows:
       "for an hour, the manual's five kinds of worker make 108,000 payments while a node fails each minute, and once all do: none is lost or paid twice",
     needs: 'root micromamba',
-    paths: `${GUARANTEE} src/client src/protocols integrations/celery/src examples/spring examples/libraries/leased.go`,
+    paths: `${GUARANTEE} src/client src/protocols integrations/celery/src examples/spring examples/libraries/leased`,
     short: [program('payday --install --seed $SEED --minutes 5 --pool threads')],
     full: [program('payday --install --seed $SEED')],
     release: 'full',
@@ -58,15 +58,12 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'spring',
     shows:
-      'the example for Spring with Boot 4.2 and 3.5: its tests, leases for each kind of listener, and a payday with its default prefetch, an outage of 60 s and no HTTP port: none is lost or runs twice',
+      'the example for Spring: its tests, leases for each kind of listener, and a payday with its default prefetch, an outage of 60 s and no HTTP port: none is lost or runs twice',
     needs: 'root',
     paths: `examples/spring test/clients/spring src/protocols/amqp src/protocols/http/endpoints/renewals.ts
       src/queue/rules/settling/leases.ts`,
-    short: [program('spring --install'), program(`${SPRING_PAYDAY} --boot 3.5 --minutes 3`)],
-    full: [
-      program('spring --install'),
-      ...['4.2', '3.5'].map(boot => program(`${SPRING_PAYDAY} --boot ${boot} --minutes 20`)),
-    ],
+    short: [program('spring --install'), program(`${SPRING_PAYDAY} --minutes 3`)],
+    full: [program('spring --install'), program(`${SPRING_PAYDAY} --minutes 20`)],
   },
   {
     name: 'planned-restarts',
@@ -285,7 +282,7 @@ export const FAULTS: readonly Row[] = [
     name: 'work',
     shows:
       '`warren work`: 2,000 jobs of up to 20 s pass 20 kills, freezes and restarts of nodes and five deployments of their handler, each in one attempt; its speed and memory; the handlers of the manual',
-    needs: 'python3-flask gunicorn php-cli golang-go',
+    needs: 'php-cli',
     paths: 'src/cli/work src/client/consuming src/services/webhooks docs/use/http-workers.md',
     short: [program('work --jobs 300 --faults 3 --deployments 1 --quick-jobs 10000')],
     full: [program('work')],
@@ -293,8 +290,8 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'grpc-samples',
     shows:
-      'the samples for gRPC in Python and Go with the newest libraries: publishers in threads and forks, and a worker whose node is killed or hangs; it needs Go 1.27',
-    needs: 'python3-venv protobuf-compiler libprotobuf-dev',
+      'the samples for gRPC in Python and Go with the newest libraries: publishers in threads and forks, and a worker whose node is killed or hangs',
+    needs: 'protobuf-compiler libprotobuf-dev',
     paths: 'examples/grpc docs/reference/grpc.md proto src/protocols/grpc',
     short: [program('grpc-samples')],
   },
@@ -366,7 +363,7 @@ export const FAULTS: readonly Row[] = [
     name: 'night',
     shows:
       'three nodes and a standby run a shop with an outbox, Celery, a job queue, a webhook, schedules and backups, through an upgrade from the previous release and a stall, a kill or a restart in each minute: every order is accounted for, `warren status` ends clean, and memory and disk grow only by retention',
-    needs: 'root postgresql python3-celery',
+    needs: 'root postgresql',
     paths: 'src integrations/celery/src package-lock.json',
     short: [program('night --seed $SEED --minutes 2')],
     full: [program('night --seed $SEED')],

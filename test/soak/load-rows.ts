@@ -157,7 +157,7 @@ export const LOAD: readonly Row[] = [
     name: 'push',
     shows:
       'messages that become HTTP calls: the throughput of a node, a dead endpoint among 100, nodes that die, and the receivers in `examples/webhooks`',
-    needs: 'golang-go php-cli ruby ruby-webrick',
+    needs: 'php-cli ruby ruby-webrick',
     paths: 'src/services/webhooks src/service-definitions/shovel/webhook-* examples/webhooks',
     short: [program('push --seed $SEED --part kills --messages 1000'), program('push --part receivers')],
     full: [program('push --seed $SEED')],

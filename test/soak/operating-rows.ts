@@ -78,7 +78,7 @@ export const OPERATING: readonly Row[] = [
   {
     name: 'web-ui',
     shows: 'the tests of the web UI in a browser; `CHROMIUM` names another one',
-    needs: 'chromium python3-celery',
+    needs: 'chromium',
     paths: 'web src/protocols/http src/admin src/admin/diagnostics src/services/clearing src/node/tokens',
     short: [tests('page', 'overview actions jobs')],
     full: [tests('page')],

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
-import { celeryTool, provideCelery } from '../harness/clients/celery-tools.ts';
+import { providePython } from '../clients/libraries.ts';
 import { memoryDirectory, provideRabbitMq, startRabbitMq } from '../harness/differential/rabbitmq.ts';
 import { below, type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { disown, own } from '../harness/nodes/owned-processes.ts';
@@ -52,11 +52,11 @@ const cwd = memoryDirectory();
 const run = promisify(execFile);
 const optionsOf = (BROKER: string, TYPE: string) => ({ cwd, env: { ...process.env, BROKER, TYPE, C_FORCE_ROOT: '1' } });
 const python = (broker: string, type: string, code: string) =>
-  run(celeryTool('python'), ['-c', code], optionsOf(broker, type));
+  run(providePython(), ['-c', code], optionsOf(broker, type));
 
 async function startWorker(broker: string, type: string): Promise<ChildProcess> {
   const words = ['-m', 'celery', '-A', 'shop', 'worker', '-n', type, '-l', 'info', '-c', '1'];
-  const worker = spawn(celeryTool('python'), words, optionsOf(broker, type));
+  const worker = spawn(providePython(), words, optionsOf(broker, type));
   own(worker.pid!);
   worker.once('exit', () => disown(worker.pid!));
   let log = '';
@@ -87,7 +87,7 @@ const readRuns = (): string[][] =>
     .map(line => line.split(' '));
 
 await runAcceptance('Celery moves from RabbitMQ with countdowns and revoked tasks', async () => {
-  provideCelery(values.install);
+  providePython();
   provideRabbitMq(values.install);
   writeFileSync(join(cwd, 'shop.py'), SHOP);
   writeFileSync(join(cwd, 'runs'), '');

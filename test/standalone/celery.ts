@@ -5,28 +5,28 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { makeWheel } from '../../scripts/packaging/python-wheel.ts';
-import { CELERY_SERIES, celeryTool, provideCelery } from '../harness/clients/celery-tools.ts';
+import { PYTHON_VERSION, providePython } from '../clients/libraries.ts';
+import { provideRedis } from '../clients/programs.ts';
 import { type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
-import { RELEASES } from '../harness/nodes/builds.ts';
+import { PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { disown, own } from '../harness/nodes/owned-processes.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 
 /**
  * The package `integrations/celery`, installed from its wheel outside the checkout, beside Celery from PyPI. Its tests run against three
- * nodes. `ruff` checks all of it, and `mypy` its sources.
+ * nodes.
  *
- *   npm run long -- celery [--install] [--slow] [--celery 5.2,5.6,newest] [--tasks 200] [--python PATH] [TEST...]
+ *   npm run long -- celery [--install] [--slow] [--python 3.15,3.14] [--tasks 200] [TEST...]
  *
- * `--install` fetches missing programs, with `micromamba` and pip. `--celery`: the series; by default the newest. `--tasks`: the size of the chord
- * during which a worker and a node are killed. `--slow` adds the tests that wait for time limits and expiry, and those with Redis and with earlier releases.
- * `--python`: only this Python, with its own Celery and pip, and with `redis-server` in its folder. `TEST`: only these tests, as `unittest` names them.
+ * `--python`: the versions; the first also runs the tests that need the cluster for themselves. `--tasks`: the size of the chord during which a
+ * worker and a node are killed. `--slow` adds the tests that wait for time limits and expiry, and those with Redis and with the previous
+ * release. `--install` fetches Debian's Redis for them. `TEST`: only these tests, as `unittest` names them.
  */
 const { values, positionals: chosen } = parseArgs({
   options: {
     install: { type: 'boolean', default: false },
     slow: { type: 'boolean', default: false },
-    celery: { type: 'string', default: 'newest' },
-    python: { type: 'string' },
+    python: { type: 'string', default: `${PYTHON_VERSION},3.14` },
     tasks: { type: 'string', default: '200' },
   },
   allowPositionals: true,
@@ -75,9 +75,8 @@ function packageOf(commit: string, folder: string): string {
 }
 
 await runAcceptance('The package for Celery', async () => {
-  const series = CELERY_SERIES.filter(one => values.celery.split(',').includes(one));
-  if (series.length !== values.celery.split(',').length) throw new Error(`--celery takes ${CELERY_SERIES.join()}`);
-  for (const one of ['newest', ...series] as const) provideCelery(values.install, one);
+  const pythons = values.python.split(',').map(version => [`python-${version}`, providePython(version)] as const);
+  if (values.slow) provideRedis(values.install);
   const folder = mkdtempSync(join(tmpdir(), 'warren-celery-'));
   const cwd = join(folder, 'sources');
   cpSync(join(ROOT, 'integrations/celery'), cwd, { recursive: true });
@@ -87,10 +86,10 @@ await runAcceptance('The package for Celery', async () => {
     amqpTls: cluster.nodes.map(node => node.amqpTls),
     authority: join(cluster.directory, 'data/tls/ca.crt'),
   };
-  const releases = values.slow || chosen.length > 0 ? RELEASES.slice(-2).map(commit => packageOf(commit, folder)) : [];
+  const previous = values.slow || chosen.length > 0 ? packageOf(PREVIOUS_RELEASE, folder) : '';
   const install = (name: string, python: string, source: string): Promise<Criterion> => {
-    const words = ['--no-build-isolation', '--no-deps', '--no-index', '--target', join(folder, name), source];
-    return succeeds(`it is installed beside ${name}`, [python, '-m', 'pip', 'install', ...words], { cwd });
+    const words = ['--no-deps', '--no-index', '--target', join(folder, name), source];
+    return succeeds(`it is installed with ${name}`, [python, '-m', 'pip', 'install', ...words], { cwd });
   };
   const test = (name: string, python: string, tests: readonly string[]): Promise<Criterion> =>
     succeeds(`${tests.join(' ') || 'tests'} with ${name}`, [python, '-m', 'unittest', ...tests], {
@@ -98,7 +97,7 @@ await runAcceptance('The package for Celery', async () => {
       environment: {
         PYTHONPATH: join(folder, name),
         WARREN_TEST_CLUSTER: JSON.stringify(ports),
-        WARREN_TEST_RELEASES: JSON.stringify(releases),
+        WARREN_TEST_PREVIOUS: previous,
         WARREN_TEST_TASKS: values.tasks,
       },
       onLine: line => {
@@ -116,24 +115,14 @@ await runAcceptance('The package for Celery', async () => {
     return criteria;
   };
   try {
-    const checks = await Promise.all([
-      succeeds('ruff check', [celeryTool('ruff'), 'check', '--no-cache'], { cwd }),
-      succeeds('ruff format', [celeryTool('ruff'), 'format', '--check', '--no-cache'], { cwd }),
-    ]);
-    const problem = makeWheel(folder, [celeryTool('python')]);
+    const [first, python] = pythons[0]!;
+    const problem = makeWheel(folder, python);
     if (problem !== undefined) throw new Error(problem);
     const wheel = join(folder, readdirSync(folder).find(name => name.endsWith('.whl'))!);
-    const pythons: [string, string][] = values.python
-      ? [['celery-of-python', values.python]]
-      : series.map(one => [`celery-${one}`, celeryTool('python', one)]);
-    const [newest, python] = pythons.at(-1)!;
-    const tested = await Promise.all([
-      ...pythons.map(one => installAndTest(...one, wheel)),
-      succeeds('mypy', [celeryTool('mypy')], { cwd }),
-    ]);
+    const tested = await Promise.all(pythons.map(one => installAndTest(...one, wheel)));
     const outage =
-      chosen.length > 0 ? [] : [await test(newest, python, [...(values.slow ? ['with_redis'] : []), 'outage'])];
-    return [...checks, ...tested.flat(), ...outage];
+      chosen.length > 0 ? [] : [await test(first, python, [...(values.slow ? ['with_redis'] : []), 'outage'])];
+    return [...tested.flat(), ...outage];
   } finally {
     await cluster.stop();
     rmSync(folder, { recursive: true, force: true });

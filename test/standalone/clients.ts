@@ -22,7 +22,7 @@ import { nowMs } from '../harness/waiting.ts';
  *
  * `--tls`: over TLS, with the authority of the test where libraries look for those of the system. `--tokens`: the password is a
  * token of a small issuer, which allows everything. `--install` fetches
- * missing clients from Debian first, as root. Clients that live on npm are fetched for the run. Programs that have
+ * missing clients from Debian first, as root. Clients from other registries are fetched for the run. Programs that have
  * nodes killed are for three nodes only.
  */
 const { values } = parseArgs({

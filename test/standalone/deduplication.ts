@@ -6,7 +6,7 @@ import { MemoryWatch } from '../harness/process/process-resources.ts';
 
 /**
  * 1,000,000 publishes of which half are duplicates, by three client libraries, while the leader is killed ten times and each publisher
- * once: each message comes once. Needs the Debian packages python3-pika, librabbitmq-client-java and a JDK.
+ * once: each message comes once. Needs Python, a JDK and Maven.
  *
  *   npm run long -- deduplication [--ids 500000 --kills 10 --publishers amqplib,pika,java]
  */

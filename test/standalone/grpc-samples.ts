@@ -11,7 +11,7 @@ import { OwnProgram } from '../harness/process/own-program.ts';
 import { eventually } from '../harness/waiting.ts';
 
 /**
- * The samples in `examples/grpc`, with the newest gRPC libraries and the code that the manual's commands generate. Needs Python, `protoc`,
+ * The samples in `examples/grpc`, with the code that the manual's commands generate. Needs Python, `protoc`,
  * Go 1.27, and the registries of Python and Go.
  *
  *   npm run long -- grpc-samples
@@ -49,7 +49,7 @@ function install(): Criterion[] {
   progress('installing');
   run(`python3 -m venv ${tools}`);
   run(samples.get('docs/reference/grpc.md, Python')!);
-  run(`${samples.get('docs/reference/grpc.md, Go')!}go build -o sample .`);
+  run(`${samples.get('docs/reference/grpc.md, Go')!}go vet . && go build -o sample .`);
   return [
     note('grpcio', run('python -c "import grpc; print(grpc.__version__)"')),
     note('gRPC for Go', run('go list -m -f {{.Version}} google.golang.org/grpc')),

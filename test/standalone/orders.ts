@@ -1,7 +1,8 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type Random, SeededRandom } from '../../src/lib/random.ts';
-import { celeryTool, provideCelery } from '../harness/clients/celery-tools.ts';
+import { providePython } from '../clients/libraries.ts';
+import { provideRedis } from '../clients/programs.ts';
 import { type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { Bank } from '../harness/orders/bank.ts';
@@ -31,7 +32,7 @@ const { values } = parseArgs({
     orders: { type: 'string', default: '2000' },
     setup: { type: 'string' },
     event: { type: 'string', default: '.' },
-    python: { type: 'string', default: celeryTool('python') },
+    python: { type: 'string' },
     calm: { type: 'boolean', default: false },
   },
 });
@@ -89,7 +90,8 @@ async function disturb(
 await runAcceptance(`Orders with seed ${values.seed}`, async () => {
   const isChosen = (setup: string): boolean => values.setup?.split(',').includes(setup) ?? true;
   const setups = SETUPS.filter(isChosen);
-  if (setups.some(setup => setup !== 'jobs')) provideCelery(values.install);
+  if (setups.includes('redis')) provideRedis(values.install);
+  const python = values.python ?? providePython();
   const count = Math.ceil(Number(values.orders) / Math.max(1, setups.length));
   let keyed: Criterion[] = [];
   const bank = new Bank();
@@ -105,7 +107,7 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
       const random = new SeededRandom(Number(values.seed)).fork(setup);
       const operator = new Operator(cluster, setup);
       const onExit = (worker: string): void => report('worker', worker);
-      const shop = new Shop({ cluster, operator, setup, bank: port, runs: bank.runs, python: values.python, onExit });
+      const shop = new Shop({ cluster, operator, setup, bank: port, runs: bank.runs, python, onExit });
       const world = { bank, shop, operator, report, setup };
       await shop.open();
       for (let first = 0; first < count; first += ROUND) {

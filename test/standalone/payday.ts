@@ -7,11 +7,11 @@ import { parseArgs, promisify } from 'node:util';
 import { connect, type Jobs } from '../../src/client/client.ts';
 import type { LeaseRow } from '../../src/http-api/queues.ts';
 import { type Random, SeededRandom } from '../../src/lib/random.ts';
+import { providePython } from '../clients/libraries.ts';
 import { runFault, shuffled } from '../harness/chaos/chaos-run.ts';
 import { outageOf, PLAIN_FAULTS, type PlainWorld } from '../harness/chaos/faults.ts';
 import { inPlainWorld } from '../harness/chaos/plain-world.ts';
-import { celeryTool, provideCelery } from '../harness/clients/celery-tools.ts';
-import { BOOTS, buildSpringExample } from '../harness/clients/spring-example.ts';
+import { buildSpringExample } from '../harness/clients/spring-example.ts';
 import { atLeast, type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { PROGRAM } from '../harness/nodes/warren-cluster.ts';
 import { type Answer, Bank } from '../harness/orders/bank.ts';
@@ -22,7 +22,6 @@ import {
   goExample,
   httpWorker,
   nodeSample,
-  provideGo,
   springExample,
   type WorkerOptions,
 } from '../harness/orders/worker-programs.ts';
@@ -34,9 +33,9 @@ import { delay, eventually, nowMs, waitAtMost } from '../harness/waiting.ts';
  * `warren messages retry`. No worker is killed, so no payment may be lost or paid twice.
  *
  *   npm run long -- payday [--install] [--minutes 60] [--seed 1] [--workers node,celery,spring,go,http]
- *     [--faults kill,stop,isolated,restart] [--outage 20] [--pool prefork] [--boot 4.2] [--prefetch N] [--no-leases]
+ *     [--faults kill,stop,isolated,restart] [--outage 20] [--pool prefork] [--prefetch N] [--no-leases]
  *
- * `--outage` is in seconds, and 0 leaves it out. `--pool` is for Celery; `--boot` and `--prefetch` are for Spring. The nodes have an HTTP
+ * `--outage` is in seconds, and 0 leaves it out. `--pool` is for Celery; `--prefetch` is for Spring. The nodes have an HTTP
  * port only if Celery or Go needs it for renewals. `--no-leases` takes the leases from these two, which makes the test fail.
  */
 const { values } = parseArgs({
@@ -48,7 +47,6 @@ const { values } = parseArgs({
     faults: { type: 'string', default: 'kill,stop,isolated,restart' },
     outage: { type: 'string', default: '20' },
     pool: { type: 'string', default: 'prefork' },
-    boot: { type: 'string', default: BOOTS[0] },
     prefetch: { type: 'string' },
     'no-leases': { type: 'boolean', default: false },
   },
@@ -85,8 +83,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
     queue: 'celery',
     needsHttp: true,
     prepare() {
-      provideCelery(values.install);
-      return options => celerySample(celeryTool('python'), values.pool, options);
+      const python = providePython();
+      return options => celerySample(python, values.pool, options);
     },
   },
   spring: {
@@ -94,8 +92,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
     queue: 'jobs',
     consumers: SLOTS,
     prepare() {
-      const boot = BOOTS.find(one => one === values.boot) ?? assert.fail(`--boot takes ${BOOTS.join(' or ')}`);
-      const java = buildSpringExample(boot, { mayInstall: values.install });
+      const java = buildSpringExample('amqp-0-9-1', { mayInstall: values.install });
       const settings = values.prefetch === undefined ? [] : [`listener.simple.prefetch=${values.prefetch}`];
       return options => springExample(java, options, settings);
     },
@@ -104,10 +101,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
     name: 'leased.go',
     queue: 'go',
     needsHttp: true,
-    prepare() {
-      provideGo(values.install);
-      return goExample;
-    },
+    prepare: () => goExample,
   },
   http: {
     name: 'warren work',

@@ -203,7 +203,7 @@ async function receivers(cluster: WarrenCluster): Promise<Criterion[]> {
     await channel.assertQueue(file);
     await addWebhook(cluster, file, { 'dest-uri': uri, 'dest-timeout': 5 });
     const secret = await secretOf(cluster, file);
-    const env = { ...process.env, SECRET: `${newSecret()} ${secret}`, PORT: port, GOCACHE: folder, GO111MODULE: 'off' };
+    const env = { ...process.env, SECRET: `${newSecret()} ${secret}`, PORT: port };
     const [program = '', ...words] = [...command(port), join(EXAMPLES, file)];
     // `go run` starts another process, which ends with the group.
     const receiver = spawn(program, words, { env, detached: true, stdio: ['ignore', 'pipe', 'inherit'] });

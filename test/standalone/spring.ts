@@ -7,7 +7,7 @@ import { PORTS, portOf } from '../../src/cli/server/dev-nodes.ts';
 import { TAKES_RENEWALS } from '../../src/protocols/amqp/channel-renewal.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
-import { BOOTS, buildSpringExample } from '../harness/clients/spring-example.ts';
+import { buildSpringExample } from '../harness/clients/spring-example.ts';
 import { type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { Certificates } from '../harness/nodes/certificates.ts';
 import { disown, own } from '../harness/nodes/owned-processes.ts';
@@ -18,12 +18,12 @@ import { eventually } from '../harness/waiting.ts';
 
 /**
  * Runs the tests of `examples/spring`, and then `WarrenLeases` with a listener of each kind, behind a proxy that freezes.
- * The example then keeps a job over TLS while its node is killed. With Spring Boot 4.2, the listener for AMQP 1.0 also fails a job until it is dead-lettered.
+ * The example then keeps a job over TLS while its node is killed. The listener for AMQP 1.0 fails a job until it is dead-lettered.
  *
- *   npm run long -- spring [--install] [--boot 4.2,3.5]
+ *   npm run long -- spring [--install]
  */
 const { values } = parseArgs({
-  options: { install: { type: 'boolean', default: false }, boot: { type: 'string', default: BOOTS.join() } },
+  options: { install: { type: 'boolean', default: false } },
 });
 
 /** By queue: where its job is after the application has reported it in a renewal. */
@@ -294,25 +294,19 @@ async function overAmqp10(cluster: RunningCluster, java: readonly string[]): Pro
 }
 
 await runAcceptance('The example for Spring', async () => {
-  const criteria: Criterion[] = [];
-  for (const boot of BOOTS.filter(one => values.boot.split(',').includes(one))) {
-    const java = buildSpringExample(boot, { mayInstall: values.install, runsTests: true });
-    progress(`the tests of the example pass with Spring Boot ${boot}`);
-    // A build blocks this process, so it must end before the node in it starts.
-    const ofAmqp10 = boot === '4.2' && buildSpringExample('amqp-1.0', { mayInstall: values.install });
-    const cluster = await RunningCluster.start(1);
-    try {
-      const found = await Promise.all([
-        throughFreeze(cluster, java, 'frozen'),
-        withoutRenewals(cluster, java, 'older'),
-        stopInOutage(cluster, java, 'idle'),
-      ]);
-      found.push(await overTls(java));
-      if (ofAmqp10) found.push(await overAmqp10(cluster, ofAmqp10));
-      criteria.push(...found.flat().map(criterion => ({ ...criterion, name: `${boot}: ${criterion.name}` })));
-    } finally {
-      await cluster.stop();
-    }
+  const java = buildSpringExample('amqp-0-9-1', { mayInstall: values.install, runsTests: true });
+  progress('the tests of the example pass');
+  // A build blocks this process, so it must end before the node in it starts.
+  const ofAmqp10 = buildSpringExample('amqp-1.0', { mayInstall: values.install });
+  const cluster = await RunningCluster.start(1);
+  try {
+    const found = await Promise.all([
+      throughFreeze(cluster, java, 'frozen'),
+      withoutRenewals(cluster, java, 'older'),
+      stopInOutage(cluster, java, 'idle'),
+    ]);
+    return [...found.flat(), ...(await overTls(java)), ...(await overAmqp10(cluster, ofAmqp10))];
+  } finally {
+    await cluster.stop();
   }
-  return criteria;
 });

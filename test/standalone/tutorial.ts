@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { pathWithPython } from '../clients/libraries.ts';
 import { TUTORIAL } from '../harness/documents/samples.ts';
 import { type Criterion, fact, runAcceptance } from '../harness/load/acceptance.ts';
 import { disown, own } from '../harness/nodes/owned-processes.ts';
@@ -11,13 +12,15 @@ import { eventually } from '../harness/waiting.ts';
 
 /**
  * Follows docs/use/tutorial.md in Python and in Node.js: saves its programs, types its commands, and expects what it promises. Only the
- * ports differ from the page, and the redrive uses the command line. It needs Debian's `python3-pika`.
+ * ports differ from the page, and the redrive uses the command line.
  *
  *   npm run long -- tutorial
  */
 const ROOT = join(import.meta.dirname, '../..');
 const STEPS = readFileSync(join(ROOT, TUTORIAL), 'utf8').split(/^## (?=\d)/m);
 const WAIT = { timeoutMs: 60_000 };
+const PATH = pathWithPython();
+
 type Language = 'python' | 'js';
 
 interface Running {
@@ -109,12 +112,17 @@ class Reader {
   #nextCommands(): string {
     this.#savePrograms();
     const { code } = this.#blocks.shift()!;
-    const chosen = code.replace(/^(.*?) +# or: (.*)$/gm, this.#language === 'js' ? '$1' : '/usr/bin/$2');
+    const chosen = code.replace(/^(.*?) +# or: (.*)$/gm, this.#language === 'js' ? '$1' : '$2');
     return chosen.replace('PID', String(this.#cluster.nodes[0]!.pid));
   }
 
   #start(commands: string): Running {
-    const env = { ...process.env, PYTHONUNBUFFERED: '1', WARREN_ADDRESS: `127.0.0.1:${this.#cluster.nodes[0]!.grpc}` };
+    const env = {
+      ...process.env,
+      PATH,
+      PYTHONUNBUFFERED: '1',
+      WARREN_ADDRESS: `127.0.0.1:${this.#cluster.nodes[0]!.grpc}`,
+    };
     const script = commands.replaceAll('npx warren', `"${process.execPath}" "${join(ROOT, 'bin/warren.js')}"`);
     const child = spawn('bash', ['-e', '-c', script], { cwd: this.#folder, env, stdio: ['ignore', 'pipe', 'pipe'] });
     own(child.pid!);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect, type Warren } from '../../src/client/client.ts';
 import { LEASE_MS } from '../../src/message/job-lease.ts';
+import { pathWithPython } from '../clients/libraries.ts';
 import { startWork } from '../harness/clients/work-process.ts';
 import { samplesIn } from '../harness/documents/samples.ts';
 import {
@@ -59,6 +60,7 @@ def sleep():
 
 const cwd = mkdtempSync(join(tmpdir(), 'warren-work-'));
 process.once('exit', () => rmSync(cwd, { recursive: true, force: true }));
+const env = { PATH: pathWithPython() };
 const host = `127.0.0.1:${await freePort()}`;
 const workOn = (queue: string, address: string, concurrency = CONCURRENCY): OwnProgram =>
   startWork([queue, '--url', `http://${host}/`, '--address', address, '--concurrency', `${concurrency}`]);
@@ -73,7 +75,7 @@ async function handlers(cluster: ServerCluster, warren: Warren): Promise<Criteri
     const code = samples.get(`docs/use/http-workers.md, ${language}`)!.replaceAll('127.0.0.1:8080', host);
     writeFileSync(join(cwd, file), code);
     const work = workOn('reports', addressesOf(cluster).join(), 10);
-    const handler = new OwnProgram('sh', ['-c', /(?:#|\/\/) (.*)/.exec(code)![1]!], { cwd });
+    const handler = new OwnProgram('sh', ['-c', /(?:#|\/\/) (.*)/.exec(code)![1]!], { cwd, env });
     const id = `${language}-17`;
     const job = await jobs.publish({ pages: 3 }, { id });
     const result = await job.result({ signal: AbortSignal.timeout(300_000) }).catch(cause => {

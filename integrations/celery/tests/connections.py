@@ -226,14 +226,13 @@ class Workers(LeaseScene):
         self.start(result_backend=f"warren_celery:Results+http://{http.address}", **settings)
         results = [self.hold(name, link=self.s("write", self.file)) for name in "abc"]
         administer("PUT", "users", self.vhost.user, body={"password": "new", "tags": ""})
-        for name, result in zip("abc", results):
+        for name, result in zip("abc", results, strict=True):
             self.let_go(name)
             self.assertIn("the task itself has succeeded", self.end_of(result)[1])
         self.assertEqual((http.passed().count("HTTP/1.1 401"), amqp.passed().count("ACCESS_REFUSED")), (1, 1))
         self.assertEqual(lines(self.file), [])
 
     def test_the_retry_after_a_lost_process_is_no_dead_letter_and_no_duplicate(self):
-        """Before Celery 5.7, the setting has no effect, and the queue delivers the task again."""
         self.open()
         self.work(task_retry_on_worker_lost=True, task_annotations={"crash_once": {"default_retry_delay": 0}})
         for submission in "first", "second":

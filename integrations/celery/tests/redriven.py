@@ -1,6 +1,5 @@
 """Dead letters of tasks that have returned, or were revoked, and their redrives."""
 
-import json
 import os
 from pathlib import Path
 
@@ -12,8 +11,8 @@ from shop import lines, note
 
 import warren_celery
 
-# The sources of this package in earlier releases, the oldest first.
-RELEASES = json.loads(os.environ["WARREN_TEST_RELEASES"])
+# The sources of this package in the previous release.
+PREVIOUS = os.environ["WARREN_TEST_PREVIOUS"]
 
 
 class Redriven(Scene):
@@ -138,10 +137,10 @@ class Revoked(Redriven):
         self.assertEqual(self.vhost.states("waits")[0]["state"], "waiting")
 
 
-class EarlierReleases(Redriven):
-    def test_their_workers_share_tasks_with_new_ones(self):
+class PreviousRelease(Redriven):
+    def test_its_workers_share_tasks_with_new_ones(self):
         self.open()
-        for release in *RELEASES, None:
+        for release in PREVIOUS, None:
             self.stack.enter_context(worker(self.settings, processes=1, package=release))
         Path(self.file).touch()
         steps = [self.s("pay", self.file, 2), self.s("add", 1), self.s("replaced", "chain").set(immutable=True)]
@@ -149,11 +148,11 @@ class EarlierReleases(Redriven):
         self.assertEqual(chord(chains, self.s("total")).delay().get(timeout=LIMIT_SECONDS), 250)
         self.assertEqual((len(lines(self.file)), self.dead_letters()), (60, 0))
         used = set()
-        until("each release", lambda: used.update(group([self.s("package")] * 9)().get()) or len(used) > len(RELEASES))
+        until("each release", lambda: used.update(group([self.s("package")] * 9)().get()) or len(used) == 2)
 
     def test_a_new_worker_does_not_run_a_task_that_has_returned_in_an_earlier_one(self):
         self.open()
-        with worker(self.settings, package=RELEASES[-1]):
+        with worker(self.settings, package=PREVIOUS):
             (self.s("receipt", self.file, None).set(task_id="paid") | self.s("total")).delay()
             self.reason("paid")
         self.work()

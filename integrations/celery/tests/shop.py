@@ -113,10 +113,7 @@ def make_app(settings):
     if "waits_when_ready" in settings:
         signals.worker_ready.connect(partial(wait_when_ready, settings["waits_when_ready"]), weak=False)
     app.conf.update({"task_queues": queues, "result_chord_retry_interval": 0.2, **settings})
-    # Earlier releases of the package lack these options.
-    defaults = {"leases": False, "stack_traces": True}
-    options = {name: not usual for name, usual in defaults.items() if bool(settings.get(name, usual)) != usual}
-    warren_celery.setup(app, **options)
+    warren_celery.setup(app, leases=settings.get("leases", False), stack_traces=settings.get("stack_traces", True))
 
     def task(**options):
         return lambda function: app.task(name=function.__name__, shared=False, **options)(function)

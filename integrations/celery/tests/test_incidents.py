@@ -3,7 +3,7 @@
 import time
 import unittest
 import uuid
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 from celery import Celery
@@ -77,7 +77,7 @@ class Incidents(Scene):
         headers = {QUEUE_DELAYS: retry["properties"]["headers"][QUEUE_DELAYS]}
         due = time.time() + 2
         with Celery(broker=self.vhost.urls, set_as_current=False) as plain:
-            eta = datetime.fromtimestamp(due, timezone.utc)
+            eta = datetime.fromtimestamp(due, UTC)
             plain.send_task("pay_out", [self.file], eta=eta, retries=2, headers=headers, declare=[])
         until("the retry", lambda: len(lines(self.file)) == 2)
         self.assertGreaterEqual(time.time(), due)
@@ -95,7 +95,7 @@ class Incidents(Scene):
 
 class WithoutBroker(unittest.TestCase):
     def test_a_retry_from_another_broker_keeps_its_eta(self):
-        for properties, expected in ({"product": "RabbitMQ"}, False), ({"warren_version": "1.0.0"}, True):
+        for properties, expected in ({"product": "RabbitMQ"}, False), ({"warren_version": "1.1.0"}, True):
             channel = SimpleNamespace(connection=SimpleNamespace(server_properties=properties))
             message = SimpleNamespace(headers={QUEUE_DELAYS: "noon"}, channel=channel)
             self.assertIs(is_delayed_by_queue(message, "noon"), expected)

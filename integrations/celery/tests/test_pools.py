@@ -1,5 +1,7 @@
 """No pool idles while tasks wait."""
 
+import itertools
+
 from cluster import LIMIT_SECONDS, worker
 from scene import Scene
 
@@ -15,5 +17,5 @@ class Pools(Scene):
                 results = [self.s("nap", 0.05).delay() for _ in range(TASKS)]
                 with worker(self.settings, 1, pool, more=["-E"]):
                     times = [one.get(timeout=LIMIT_SECONDS) for one in results]
-                pauses = [later - earlier for earlier, later in zip(times, times[1:])]
+                pauses = [later - earlier for earlier, later in itertools.pairwise(times)]
                 self.assertLess(sorted(pauses)[TASKS // 2], 0.7)

@@ -3,7 +3,7 @@
 import ssl
 import unittest
 
-from celery import Celery, chord
+from celery import chord
 from cluster import CLUSTER, LIMIT_SECONDS, Vhost, administer
 from shop import make_app
 
@@ -99,17 +99,3 @@ class Results(unittest.TestCase):
         administer("PUT", "policies", self.vhost.name, "tasks", body=policy)
         app = self.app_with(task_default_queue="celery.new", task_queues=None)
         self.assertEqual(app.AsyncResult("a").state, "PENDING")
-
-    def test_a_copy_of_the_released_backend_keeps_working_beside_the_package(self):
-        vhost = f"127.0.0.1:{CLUSTER['amqp'][0]}"
-        queue = self.vhost.user
-        administer("PUT", "queues", "/", queue, body={"durable": True, "arguments": {"x-track": "1D"}})
-        url = f"warren_results:Results+http://guest:guest@127.0.0.1:{CLUSTER['amqp'][0] + 10_000}"
-        released = Celery(broker=f"amqp://{vhost}", backend=url, set_as_current=False)
-        app = self.app_with(broker_url=f"amqp://{vhost}", task_default_queue=queue)
-        first, second = (app.tasks["add"].delay(1, 2).id for _ in range(2))
-        self.assertEqual([released.AsyncResult(one).state for one in (first, "never")], ["PENDING", "UNKNOWN"])
-        released.backend.mark_as_done(first, 1)
-        app.backend.mark_as_done(second, 2)
-        for reader in released, app:
-            self.assertEqual([reader.AsyncResult(one).get(timeout=LIMIT_SECONDS) for one in (first, second)], [1, 2])

@@ -1,11 +1,10 @@
 """Tests with results in Redis, whose server must be beside this Python."""
 
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 
-from celery import VERSION, chord, group
+from celery import chord, group
 from celery.exceptions import BackendError, ChordError
 from cluster import LIMIT_SECONDS, administer, until
 from scene import Scene
@@ -14,7 +13,7 @@ from scene import Scene
 class RedisScene(Scene):
     def start(self, **options):
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        command = [Path(sys.executable).with_name("redis-server"), "--port", "0", "--unixsocket", f"{folder}/redis"]
+        command = ["redis-server", "--port", "0", "--unixsocket", f"{folder}/redis"]
         self.redis = self.enterContext(subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL))
         self.addCleanup(self.redis.kill)
         until("Redis", Path(folder, "redis").exists)
@@ -29,8 +28,7 @@ class RedisScene(Scene):
         backend.client.set(claim, "of a dead worker", ex=3)
         Path(self.file).touch()
         result.get(timeout=LIMIT_SECONDS)
-        if VERSION >= (5, 7):
-            until("end of Celery's claim", lambda: backend.get(claim) == b"done")
+        until("end of Celery's claim", lambda: backend.get(claim) == b"done")
         self.assertEqual(self.dead_letters(), 0)
 
 

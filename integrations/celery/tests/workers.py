@@ -22,7 +22,7 @@ class Workers(Scene):
             names = [*ERRORS, "CancelledError", "Unspeakable", "Reject"]
             results = [self.s("raises", name).delay() for name in names]
             results += [self.s("bad_handler", name).delay() for name in ("MemoryError", "SystemExit")]
-            for name, result in zip([*names, "MemoryError", "SystemExit"], results):
+            for name, result in zip([*names, "MemoryError", "SystemExit"], results, strict=True):
                 with self.subTest(pool=pool, name=name):
                     state, reason = self.end_of(result)
                     self.assertEqual(state, "failed")

@@ -1,19 +1,18 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { BUILD_CLASSPATH, JAVAC } from '../../clients/libraries.ts';
 import { PROGRAM } from '../nodes/warren-cluster.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const PROGRAMS = join(ROOT, 'test/clients/spring');
-
-export const BOOTS = ['4.2', '3.5'] as const;
 
 /** Short runs on few cores gain nothing from the optimizing compiler and a concurrent collector. */
 const LIGHT_JVM = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
 
 const isThere = (program: string): boolean => spawnSync('which', [program]).status === 0;
 
-const PROFILES = { '4.2': [], '3.5': ['-Pboot-3.5'], 'amqp-1.0': ['-Pamqp-1.0'] };
+const PROFILES = { 'amqp-0-9-1': [], 'amqp-1.0': ['-Pamqp-1.0'] };
 
 /**
  * Builds a copy of `examples/spring`, and for AMQP 0-9-1 the programs of `test/clients/spring` with it. Returns the arguments of `java`
@@ -33,7 +32,7 @@ export function buildSpringExample(kind: keyof typeof PROFILES, { mayInstall = f
     ...(mayInstall ? [] : ['--offline']),
     ...PROFILES[kind],
     runsTests ? 'test' : 'compile',
-    'org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath',
+    BUILD_CLASSPATH,
     '-DincludeScope=runtime',
     '-Dmdep.outputFile=class-path',
   ];
@@ -42,7 +41,7 @@ export function buildSpringExample(kind: keyof typeof PROFILES, { mayInstall = f
   const classes = join(cwd, 'target/classes');
   const path = classes + delimiter + readFileSync(join(cwd, 'class-path'), 'utf8');
   const sources = readdirSync(PROGRAMS).map(name => join(PROGRAMS, name));
-  const strict = ['-Xlint:all,-classfile', '-Werror', '-proc:none', '-parameters'];
-  if (kind !== 'amqp-1.0') execFileSync('javac', [...strict, '-cp', path, '-d', classes, ...sources], options);
+  const strict = [...JAVAC.slice(1), '-proc:none', '-parameters'];
+  if (kind !== 'amqp-1.0') execFileSync(JAVAC[0], [...strict, '-cp', path, '-d', classes, ...sources], options);
   return [...LIGHT_JVM, '-cp', path];
 }

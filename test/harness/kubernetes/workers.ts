@@ -3,6 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
+import { PYTHON_VERSION } from '../../clients/libraries.ts';
 import { samplesIn } from '../documents/samples.ts';
 import { type Criterion, none, progress } from '../load/acceptance.ts';
 import { apply, buildImage, type Pod, ROOT, sh, until, warren } from './real-cluster.ts';
@@ -17,20 +18,24 @@ const QUEUES = Object.keys(CONCURRENCY) as Queue[];
 type Counts = Readonly<Record<Queue, Readonly<Record<'running' | 'unfinished' | 'repeated', number>>>>;
 type QueueRow = Readonly<{ name: string; ready: number; unacked: number; resting: number | null }>;
 
-/** Builds the image of the folder `workers`. The host and the image both have the Python of Debian 12. */
+/** Builds the image of the folder `workers`. Its Python comes from conda-forge, and runs in any folder. */
 export function buildWorkersImage(): void {
   const source = mkdtempSync(join(tmpdir(), 'warren-workers-'));
   try {
     const app = join(source, 'app');
-    const install = ['install', '--quiet', '--root-user-action=ignore', '--target', app];
-    execFileSync('/usr/bin/python3', ['-m', 'pip', ...install, 'celery==5.7.*', 'flask', 'gunicorn'], {
-      stdio: ['ignore', 2, 2],
-    });
+    const prefix = join(source, 'python');
+    const run = (program: string, ...words: string[]) => execFileSync(program, words, { stdio: ['ignore', 2, 2] });
+    const place = ['--prefix', prefix, '--channel', 'conda-forge'];
+    run('micromamba', 'create', '--yes', '--quiet', ...place, `python=${PYTHON_VERSION}`, 'pip');
+    const versions = ['--constraint', join(ROOT, 'test/clients/requirements.txt')];
+    const install = ['install', '--quiet', '--root-user-action=ignore', ...versions, 'celery', 'flask', 'gunicorn'];
+    run(join(prefix, 'bin/python'), '-m', 'pip', ...install);
     for (const folder of [join(import.meta.dirname, 'workers'), join(ROOT, 'integrations/celery/src')])
       cpSync(folder, app, { recursive: true });
     const lines = [
       `FROM ${/^ARG BASE=(.*)/m.exec(readFileSync(join(ROOT, 'Dockerfile'), 'utf8'))![1]}`,
-      'RUN apt-get update && apt-get install --yes --no-install-recommends python3',
+      'COPY python /opt/python',
+      'ENV PATH=/opt/python/bin:$PATH',
       'WORKDIR /app',
       'COPY app .',
       'USER 1000',

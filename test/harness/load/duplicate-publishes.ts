@@ -1,13 +1,13 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { connect, type Queue } from '../../../src/client/client.ts';
+import { java, python } from '../../clients/programs.ts';
 import { disown, own, signal } from '../nodes/owned-processes.ts';
 import type { DevCluster } from '../nodes/warren-cluster.ts';
 import { eventually } from '../waiting.ts';
 
 const QUEUE = 'payments';
 const CLIENTS = join(import.meta.dirname, '../../clients');
-const JAVA_PATH = ['amqp-client', 'slf4j-api', 'slf4j-nop'].map(jar => `/usr/share/java/${jar}.jar`).join(':');
 /** The deduplication window outlasts the run: on a busy machine, a publisher needs over an hour to come to an id again. */
 const WINDOW_MS = 24 * 3_600_000;
 const TIMEOUT_MS = 60_000;
@@ -15,11 +15,8 @@ const TIMEOUT_MS = 60_000;
 /** By the library that they publish with. */
 export const PUBLISHERS = {
   amqplib: () => [process.execPath, join(CLIENTS, 'doubling-publisher.mjs')],
-  pika: () => ['/usr/bin/python3', join(CLIENTS, 'doubling_publisher.py')],
-  java: (directory: string) => {
-    execFileSync('javac', ['-cp', JAVA_PATH, '-d', directory, join(CLIENTS, 'DoublingPublisher.java')]);
-    return ['java', '-cp', `${JAVA_PATH}:${directory}`, 'DoublingPublisher'];
-  },
+  pika: python('doubling_publisher.py'),
+  java: java('DoublingPublisher'),
 } as const satisfies Record<string, (directory: string) => readonly string[]>;
 
 interface DoubledPublishesOptions {

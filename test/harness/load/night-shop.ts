@@ -6,6 +6,7 @@ import { connect, type Message } from 'amqplib';
 import { at } from '../../../src/http-api/paths.ts';
 import { asserted } from '../../../src/lib/assert.ts';
 import type { Database } from '../../../src/services/outbox/database.ts';
+import { providePython } from '../../clients/libraries.ts';
 import { samplesIn, warrenCommandsIn } from '../documents/samples.ts';
 import { freePort } from '../nodes/free-port.ts';
 import type { OwnDatabase } from '../nodes/own-database.ts';
@@ -200,7 +201,7 @@ export class NightShop {
       writeFileSync(join(folder, 'shop.py'), code);
       const PYTHONPATH = [folder, directory, join(root, CELERY_PACKAGE)].join(':');
       const environment = { PYTHONPATH, PYTHONDONTWRITEBYTECODE: '1' };
-      const words = ['/usr/bin/python3', '-m', 'celery', '-A', 'shop', 'worker', '-c', '2', '-n', name];
+      const words = [providePython(), '-m', 'celery', '-A', 'shop', 'worker', '-c', '2', '-n', name];
       this.#start(name, words, environment, line => {
         if (!line.startsWith('run ')) return;
         const run: TaskRun = { ...JSON.parse(line.slice('run '.length)), isPresent, atMs: Date.now() };

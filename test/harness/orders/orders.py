@@ -10,9 +10,10 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import amqp
-import warren_celery
 from celery import VERSION, Celery, chain, chord, signals
 from kombu import Exchange, Queue
+
+import warren_celery
 
 SETUP = json.loads(os.environ["ORDERS"])
 app = Celery("orders", broker=SETUP["urls"], backend=SETUP.get("backend"))

@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
-import { celeryTool } from '../clients/celery-tools.ts';
 import { disown, own } from '../nodes/owned-processes.ts';
 import type { WarrenCluster } from '../nodes/warren-cluster.ts';
 import { eventually } from '../waiting.ts';
@@ -49,7 +48,7 @@ export async function openBackends(setup: Setup, cluster: WarrenCluster, operato
 async function openRedis(directory: string): Promise<Backends> {
   const socket = join(directory, 'redis');
   const words = ['--port', '0', '--unixsocket', socket, '--save', ''];
-  const server = spawn(celeryTool('redis-server'), words, { cwd: directory, stdio: 'ignore' });
+  const server = spawn('redis-server', words, { cwd: directory, stdio: 'ignore' });
   own(server.pid!);
   server.once('exit', () => disown(server.pid!));
   await eventually('Redis', async () => existsSync(socket));

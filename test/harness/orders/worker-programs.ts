@@ -2,10 +2,10 @@
  * Workers whose jobs call the `Bank`, and fail unless it answers with a success. The body of each job is that of a Celery task, whose only
  * argument is the job's id. The samples are read from the manual and from `examples`; only addresses, logins, names and sizes change.
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { installPackages } from '../../clients/programs.ts';
+import { goModule } from '../../clients/libraries.ts';
 import { samplesIn } from '../documents/samples.ts';
 import { PROGRAM, type WarrenCluster } from '../nodes/warren-cluster.ts';
 import type { WorkerProgram } from './worker-processes.ts';
@@ -23,7 +23,6 @@ export interface WorkerOptions {
 type Nodes = WarrenCluster['nodes'];
 
 const ROOT = join(import.meta.dirname, '../../..');
-const GOPATH = '/usr/share/gocode';
 const CELERY_ENV = {
   PYTHONPATH: join(PROGRAM, '../../integrations/celery/src'),
   PYTHONDONTWRITEBYTECODE: '1',
@@ -80,15 +79,10 @@ def charge(order):
     };
   };
 
-export function provideGo(mayInstall: boolean): void {
-  if (mayInstall && !existsSync(join(GOPATH, 'src/github.com/rabbitmq/amqp091-go')))
-    installPackages(['golang-github-rabbitmq-amqp091-go-dev', 'golang-go']);
-}
-
 export const goExample =
   ({ cluster, bank, queue, slots, hasLeases }: WorkerOptions): WorkerProgram =>
   (nodes, name) => {
-    const example = changed(withNodes(readFileSync(join(ROOT, 'examples/libraries/leased.go'), 'utf8'), nodes), {
+    const example = changed(withNodes(readFileSync(join(ROOT, 'examples/libraries/leased/leased.go'), 'utf8'), nodes), {
       '"jobs"': `"${queue}"`,
       'concurrency = 10': `concurrency = ${slots}`,
       '"x-lease": true': `"x-lease": ${hasLeases}`,
@@ -109,9 +103,8 @@ func work(body []byte) error {
 	return err
 }
 `;
-    const cwd = folderWith(cluster, name, { 'leased.go': example, 'work.go': work });
-    const env = { GO111MODULE: 'off', GOPATH, GOCACHE: join(ROOT, 'node_modules/.cache/go') };
-    return { words: ['go', 'run', 'leased.go', 'work.go'], cwd, env };
+    const cwd = folderWith(cluster, name, { ...goModule(), 'leased.go': example, 'work.go': work });
+    return { words: ['go', 'run', '.'], cwd };
   };
 
 /** `java`: the result of `buildSpringExample`. `more`: further settings. The example takes its jobs from the queue `jobs`. */

@@ -6,10 +6,11 @@ The arguments are the URLs of the broker and of its HTTP API, and the address of
 import sys
 import threading
 
-import warren_celery
 from celery import Celery
 from celery.contrib.testing.worker import start_worker
 from kombu import Queue
+
+import warren_celery
 
 HOUR = 3600
 app = Celery("shop", broker=sys.argv[1], backend=f"warren_celery:Results+{sys.argv[2]}")

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { providePython } from '../../clients/libraries.ts';
 import { HttpTestClient } from '../clients/http-client.ts';
 import { disown, own } from '../nodes/owned-processes.ts';
 import type { DevCluster } from '../nodes/warren-cluster.ts';
@@ -23,7 +24,7 @@ export async function startCelery(cluster: DevCluster, script: string) {
     `http://guest:guest@127.0.0.1:${management}`,
   ];
   const env = { ...process.env, PYTHONPATH: join(ROOT, 'integrations/celery/src') };
-  const child = spawn(process.env.PYTHON ?? '/usr/bin/python3', words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(providePython(), words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
   own(child.pid!);
   let errors = '';
   child.stderr.on('data', data => {

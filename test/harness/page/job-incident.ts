@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { type JobSettings, PermanentError, type Warren } from '../../../src/client/client.ts';
+import { providePython } from '../../clients/libraries.ts';
 import { disown, own } from '../nodes/owned-processes.ts';
 
 /**
@@ -53,12 +54,12 @@ export async function startIncident(warren: Warren): Promise<void> {
   ]);
 }
 
-/** Runs `celery-incident.py` in the Python that `PYTHON` names, or in that of Debian. Returns a function that ends it. */
+/** Runs `celery-incident.py`. Returns a function that ends it. */
 export async function startCeleryIncident(warren: Warren, amqpUrl: string, httpUrl: string): Promise<() => void> {
   for (const [name, settings] of Object.entries(SETTINGS)) await warren.jobs(name, settings);
   const env = { ...process.env, PYTHONPATH: join(ROOT, 'integrations/celery/src') };
   const words = ['-B', join(import.meta.dirname, 'celery-incident.py'), amqpUrl, httpUrl, MARKUP];
-  const child = spawn(process.env.PYTHON ?? '/usr/bin/python3', words, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  const child = spawn(providePython(), words, { env, stdio: ['ignore', 'ignore', 'inherit'] });
   own(child.pid!);
   child.once('close', () => disown(child.pid!));
   return () => child.kill('SIGKILL');

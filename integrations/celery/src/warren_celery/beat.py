@@ -3,8 +3,6 @@
 A schedule publishes the message that Celery would publish for its entry. The cluster gives each run a new task id.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Mapping
@@ -75,7 +73,7 @@ def _schedule_of(app: Celery, entry: Mapping[str, Any]) -> Schedule:
     if not entry.get("task") or entry.get("schedule") is None:
         raise Inexpressible("it needs 'task' and 'schedule'")
     times = _times_of(app, maybe_schedule(entry["schedule"], bool(entry.get("relative")), app))
-    if getattr(app.conf, "beat_cron_starting_deadline", None) is not None and "cron" in times:
+    if app.conf.beat_cron_starting_deadline is not None and "cron" in times:
         times["missed"] = "none"
     message = _message_of(app, entry)
     try:
@@ -246,7 +244,7 @@ class _Cluster:
 def _is_own(app: Celery, value: Any) -> bool:
     try:
         return bool(value["properties"]["headers"]["origin"] == origin_of(app))
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return False
 
 

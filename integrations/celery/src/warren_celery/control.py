@@ -1,12 +1,10 @@
 """Lets a worker run tasks while another connection still holds the worker's queue for remote control commands.
 
-From Celery 5.7 on, that queue is exclusive, and named after the worker. The broker keeps the queue until it notices
+That queue is exclusive, and named after the worker. The broker keeps the queue until it notices
 that the worker's previous connection has ended. That takes two heartbeats if a load balancer or the network has dropped
 the connection. Celery would end the worker, or with gevent never listen to commands again. With this module, the worker
 keeps trying to declare the queue until the queue is free.
 """
-
-from __future__ import annotations
 
 import logging
 import time
@@ -61,7 +59,7 @@ class AwaitingControl(bootsteps.StartStopStep):
     def _is_locked(self, listen: Call, consumer: Any) -> bool:
         try:
             listen(consumer)
-        except (ResourceLocked, InconsistencyError):
+        except ResourceLocked, InconsistencyError:
             if self._warned_at != self._left:
                 text = "Worker %s takes tasks, but no remote commands, while another connection with its name is open."
                 logger.warning(text, consumer.hostname)

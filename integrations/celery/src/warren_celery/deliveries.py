@@ -6,8 +6,6 @@ reconnects. Nothing confirms that write, so the settlements of the last minute a
 connection is lost. A renewal names the open deliveries and these settlements. The broker requeues all others.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import select

@@ -1,7 +1,5 @@
 """The ways in which a task can end that Celery does not expect. Each becomes a usual failure of that task."""
 
-from __future__ import annotations
-
 import inspect
 import pickle
 from collections.abc import Callable

@@ -1,14 +1,12 @@
 """Keeps Celery's monitoring events from blocking a worker's tasks, and from being lost at a reconnect.
 
 Events use a connection of their own, which a load balancer may route to a different node than the connection for tasks.
-When the event connection ends, Celery 5.7 drops both connections, and earlier releases never reconnect. This module
-reconnects only the event connection, when it ends or its node is silent.
+When the event connection ends, Celery drops both connections. This module reconnects only the event connection,
+when it ends or its node is silent.
 
 Events are published without confirms: the worker's loop would wait for each confirm, and with gevent a task could wait
 for ever.
 """
-
-from __future__ import annotations
 
 import logging
 import math

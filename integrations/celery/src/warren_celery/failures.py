@@ -4,8 +4,6 @@ Neither changes the stored result. So a failure names the attempt that has cause
 passed on in a chain or chord. Readers compare these with the states of the messages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -105,6 +103,6 @@ def _is_later(state: State, meta: Meta) -> bool:
         return False
     if ATTEMPTS in meta:
         return None not in meta[ATTEMPTS] and state.get("since") not in meta[ATTEMPTS]
-    # Workers with an earlier release of this package store only the time by their clock.
+    # A failure that an earlier release of this package has stored has only the time by the worker's clock.
     done = maybe_iso8601(meta.get("date_done"))
     return "since" not in state or (done is not None and state["since"] > maybe_make_aware(done).timestamp() * 1000)

@@ -1,7 +1,5 @@
 """Groups read the results of their members together. Celery asks for each member, which would be a request each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from functools import wraps

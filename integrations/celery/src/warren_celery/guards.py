@@ -3,8 +3,6 @@
 Each method of the guard replaces the backend's method of the same name, and gets the original as its first argument.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

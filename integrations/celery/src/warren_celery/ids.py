@@ -8,8 +8,6 @@ A task can have several lives, each with its own retries: a submission, a redriv
 The number of the life is in the message, so that a redelivered attempt publishes the same retry.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from contextvars import ContextVar
@@ -33,8 +31,8 @@ SENT_BACK = "x-sent-back"
 # The last four digits in the id of a retry count the retries, and those before are the life.
 LIFE_UNIT = 10_000
 
-# The request of a task whose pool process has died; set while the worker's main process handles that failure. From
-# Celery 5.7 on, the main process can publish the retry of such a task.
+# The request of a task whose pool process has died; set while the worker's main process handles that failure. That
+# process can publish the retry of such a task.
 lost_request: ContextVar[Any] = ContextVar("lost_request", default=None)
 
 

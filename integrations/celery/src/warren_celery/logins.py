@@ -3,8 +3,6 @@
 The refusals are kept in shared memory, so a worker and its forked processes together make only one attempt per pause.
 """
 
-from __future__ import annotations
-
 import mmap
 import struct
 import time

@@ -1,11 +1,8 @@
 """Patches the event loop of a Celery worker, so that the worker does not stall or exit.
 
-- The loop sends each ack or reject at once. With a prefetch of one task per thread, the next task waits for that ack.
 - The loop notices a connection that fails right after its start. Celery ignores that error, and then has no consumer.
 - The loop reconnects when a task has exceeded the broker's acknowledgement timeout. Celery would end the worker.
 """
-
-from __future__ import annotations
 
 import socket
 from collections.abc import Callable
@@ -35,13 +32,10 @@ def _report_first_errors() -> None:
     internals.wrap_first_read(read)
 
 
-class GoingOn(bootsteps.StartStopStep):
-    requires = ("celery.worker.consumer.tasks:Tasks",)
-
+class GoingOn(bootsteps.Step):
     def __init__(self, consumer: Any, **options: Any) -> None:
         super().__init__(consumer, **options)
         _report_first_errors()
-        self._watch = internals.settle_promptly(consumer)
         loop = consumer.loop
 
         def run(*args: Any, **kwargs: Any) -> Any:
@@ -53,9 +47,6 @@ class GoingOn(bootsteps.StartStopStep):
                 raise AcknowledgementTimeout(error.reply_text) from error
 
         consumer.loop = run
-
-    def start(self, consumer: Any) -> None:
-        self._watch()
 
 
 def keep_loop_going(app: Celery) -> None:

@@ -1,7 +1,5 @@
 """The messages of tasks and their states, in all queues with `x-track`."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 from typing import Any

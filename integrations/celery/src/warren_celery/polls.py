@@ -1,7 +1,5 @@
 """The work before each poll of a chord: see `chords.py`. The next poll inherits the arguments that are changed here."""
 
-from __future__ import annotations
-
 import logging
 import time
 import zlib

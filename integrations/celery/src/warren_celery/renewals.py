@@ -1,7 +1,5 @@
 """The thread that renews the leases of a worker's lost connections, at any node."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

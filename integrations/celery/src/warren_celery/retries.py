@@ -1,10 +1,8 @@
 """Some attempts use none of a task's `max_retries`: probes of an open circuit, and those before a redrive or a replay.
 
-The header `retries` goes on counting all attempts, because it numbers the message ids, also in workers with an earlier
-release of this package. `request.retries` is that number minus the free attempts.
+The header `retries` goes on counting all attempts, because it numbers the message ids.
+`request.retries` is that number minus the free attempts.
 """
-
-from __future__ import annotations
 
 from hashlib import sha256
 from typing import Any

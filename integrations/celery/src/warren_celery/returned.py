@@ -4,11 +4,9 @@ The worker saves a note as the progress of the message before it rejects it. The
 letter, and delivers it in a header after a redrive or a move. The note has the task's value, or the key under which the
 result backend has a large one, or the reason why it is lost. It also counts the next steps that were sent.
 
-The reason of the failure tells that the task has returned, too: the broker can refuse a note, and workers before 1.0
-save none.
+The reason of the failure tells that the task has returned, too: the broker can refuse a note, and a stored dead
+letter from before release 1.0 has none.
 """
-
-from __future__ import annotations
 
 import json
 import zlib
@@ -41,7 +39,7 @@ Note = dict[str, Any]
 class NextStepNotSent(CeleryError):
     """A task has succeeded, but its chain, chord or callback could not go on."""
 
-    # Stored failures name the module in which readers with an earlier release of this package find the class.
+    # Stored failures name this module, so readers must find the class there.
     __module__ = "warren_celery.attempts"
 
 

@@ -1,7 +1,5 @@
 """The replacement for `Celery.send_task`, the method through which an application publishes every task."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from celery import Celery, uuid

@@ -1,7 +1,5 @@
 """Formats the stack trace of a failed task for the header `x-failure-trace`, which the worker sends to the broker."""
 
-from __future__ import annotations
-
 import traceback
 from typing import Any
 
@@ -28,7 +26,7 @@ def stack_trace_of(error: object) -> str | None:
     if not isinstance(error, BaseException) or error.__traceback__ is None:
         return None
     try:
-        parts = traceback.format_exception(type(error), error, error.__traceback__)
+        parts = traceback.format_exception(error)
     except Exception:
         # Send no stack trace: an error in formatting must not keep the task's own failure from being reported.
         return None

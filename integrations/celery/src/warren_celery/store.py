@@ -1,7 +1,5 @@
 """The results of one queue, as bytes by id."""
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -11,8 +9,6 @@ from .api import Api, NoResults, WarrenError, path_of, reason_of
 # Limits of the broker.
 RESULT_BYTES_MAX = 64 * 1024
 IDS_MAX = 1000
-# The `x-track` of a job queue. Warren before 0.8 does not tell the real one.
-USUAL_KEPT_MS = 24 * 3600 * 1000
 
 
 class Stored(NamedTuple):
@@ -57,13 +53,13 @@ class Store:
         return _results(self._ask("GET", self._path(key) + query, wait=seconds)).get(key)
 
     def read_with_states(self, key: str) -> tuple[Stored | None, list[dict[str, Any]] | None]:
-        """Also returns the states of the message with this id, unless the result is final or Warren is before 0.8."""
+        """Also returns the states of the message with this id, unless the result is final."""
         answer = self._ask("GET", f"{self._path(key)}?states=true")
         return _results(answer).get(key), answer.get("states")
 
     def kept_seconds(self) -> float:
         """The time for which the queue keeps a result."""
-        return float(self._ask("POST", self._path(), {"ids": []}).get("kept_ms", USUAL_KEPT_MS) / 1000)
+        return float(self._ask("POST", self._path(), {"ids": []})["kept_ms"] / 1000)
 
     def _path(self, *key: str) -> str:
         return path_of("warren", "results", self._api.address.vhost, self._queue, *key)
@@ -76,7 +72,7 @@ class Store:
         if status == 404 or "x-track" in reason:
             raise NoResults(
                 f"Queue '{self._queue}' at {self._api.address} stores no results: {reason}. "
-                "It must exist and have x-track, the user must be able to read it, and Warren must be 0.4 or later."
+                "It must exist and have x-track, and the user must be able to read it."
             )
         raise WarrenError(f"{self._api.address} has refused a request for results: {reason}")
 

@@ -1,7 +1,5 @@
 """Celery kills a process at the hard time limit of its task, even if that task has already returned."""
 
-from __future__ import annotations
-
 import math
 import signal
 import threading

@@ -4,8 +4,6 @@ py-amqp checks the name of a host only on request, and Kombu sometimes no certif
 turns the checks off.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 from typing import Any
@@ -42,7 +40,7 @@ def _context_of(options: dict[str, Any]) -> ssl.SSLContext:
     """`context` has the arguments of `ssl.create_default_context`. Other keys only concern py-amqp's socket."""
     authorities: Any = {name: (options.get("context") or {}).get(name) for name in ("cafile", "capath", "cadata")}
     context = ssl.create_default_context(**{**authorities, "cafile": authorities["cafile"] or options.get("ca_certs")})
-    # Python 3.13 adds this flag, which refuses an authority as `openssl req -x509` makes it. py-amqp does not set it.
+    # This default flag refuses an authority as `openssl req -x509` makes it. py-amqp does not set it.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if options.get("certfile"):
         context.load_cert_chain(options["certfile"], options.get("keyfile"))

@@ -3,9 +3,10 @@
 import os
 from urllib.request import urlopen
 
-import warren_celery
 from celery import Celery
 from flask import Flask, request
+
+import warren_celery
 
 celery = Celery("jobs", broker=os.environ.get("BROKER_URL"))
 warren_celery.setup(celery, leases=True)

@@ -6,7 +6,6 @@ from threading import Event
 from uuid import uuid4
 
 from flask import Flask
-
 from jobs import celery, task
 
 QUEUES = ("celery", "reports")

@@ -19,7 +19,6 @@ public class OrderPublisher {
   }
 
   /** Returns when the broker has confirmed all orders. After an exception, call again with the same orders: the queue drops duplicates. */
-  @SuppressWarnings({"deprecation", "removal"}) // Spring Boot 4 renames `isAck` to `ack`.
   public void publish(List<Order> orders) throws Exception {
     var all = new ArrayList<CorrelationData>();
     for (Order order : orders) {
@@ -32,7 +31,7 @@ public class OrderPublisher {
       all.add(sent);
     }
     for (CorrelationData sent : all) {
-      if (!sent.getFuture().get(10, TimeUnit.SECONDS).isAck()) throw new AmqpException("an order is not confirmed");
+      if (!sent.getFuture().get(10, TimeUnit.SECONDS).ack()) throw new AmqpException("an order is not confirmed");
       if (sent.getReturned() != null) throw new AmqpException("an order has reached no queue");
     }
   }

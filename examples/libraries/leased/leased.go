@@ -145,8 +145,7 @@ func serve(stopped context.Context, node int, all *sync.WaitGroup) error {
 	}
 	defer connection.Close()
 	held, closed := &lease{running: map[string]bool{}}, connection.NotifyClose(make(chan *amqp.Error, 1))
-	all.Add(1)
-	go func() { <-closed; held.renew(node + 1); all.Done() }()
+	all.Go(func() { <-closed; held.renew(node + 1) })
 
 	channel, err := connection.Channel()
 	if err != nil {
@@ -171,16 +170,14 @@ func serve(stopped context.Context, node int, all *sync.WaitGroup) error {
 			}
 			receipt, _ := job.Headers["x-receipt"].(string)
 			running.Add(1)
-			all.Add(1)
-			go func() {
+			all.Go(func() {
 				slots <- struct{}{}
 				if stopped.Err() == nil && held.begin(receipt) {
 					run(channel, job, receipt, held)
 				}
 				<-slots
 				running.Done()
-				all.Done()
-			}()
+			})
 		}
 	}
 }

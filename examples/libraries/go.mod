@@ -1,0 +1,5 @@
+module example.com/jobs
+
+go 1.27
+
+require github.com/rabbitmq/amqp091-go v1.17.0
