@@ -8,6 +8,7 @@ import signal
 import time
 from functools import partial
 from pathlib import Path
+from types import MappingProxyType, SimpleNamespace
 
 import celery
 from billiard.connection import Connection
@@ -17,6 +18,8 @@ from celery.worker.request import Request
 from kombu import Queue
 
 import warren_celery
+
+TOKEN = "s3cr3t"
 
 
 def note(file, line):
@@ -84,6 +87,40 @@ class Refusal(Exception):
         super().__init__(f"refused with {code}")
 
 
+class HttpError(OSError):
+    """As in HTTP clients, its text has only the status, and its arguments have the request."""
+
+    def __init__(self, status, request):
+        self.args, self.status, self.request = (status, request), status, request
+
+    def __str__(self):
+        return f"status {self.status}"
+
+
+class NamedOnly(HttpError):
+    """Its pickle cannot be loaded, but that of its base class `OSError` can."""
+
+    def __init__(self, *, request):
+        super().__init__(401, request)
+
+    def __str__(self):
+        return "status 401"
+
+
+def error_with_token(kind):
+    request = {"headers": {"Authorization": f"Bearer {TOKEN}"}}
+    as_attribute = ValueError("status 401")
+    as_attribute.request = request
+    return {
+        "attribute": as_attribute,
+        "dictionary": HttpError(401, request),
+        "object": HttpError(401, SimpleNamespace(**request)),
+        "no pickle": HttpError(401, MappingProxyType(request)),
+        "base class": NamedOnly(request=request),
+        "wrapped": RuntimeError(HttpError(401, request)),
+    }[kind]
+
+
 def error_named(name):
     if name.endswith("Group"):
         return getattr(builtins, name)("both", [MemoryError() if name == "ExceptionGroup" else SystemExit()])
@@ -121,6 +158,17 @@ def make_app(settings):
     @task()
     def add(a, b):
         return a + b
+
+    @task(bind=True, max_retries=1)
+    def call_api(self, kind, way):
+        try:
+            raise error_with_token(kind)
+        except Exception as error:
+            if way == "retry":
+                self.retry(exc=error, countdown=3600)
+            if way == "reject":
+                raise Reject(error) from error
+            raise
 
     @task()
     def total(numbers):

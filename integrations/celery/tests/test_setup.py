@@ -67,6 +67,31 @@ class Settings(unittest.TestCase):
             warren_celery.setup(app)
 
 
+class Options(unittest.TestCase):
+    def test_an_unknown_option_names_the_nearest(self):
+        for given, meant in ("lease", "leases"), ("result", "results"), ("stackTraces", "stack_traces"):
+            with self.assertRaisesRegex(TypeError, f"'{given}'. Did you mean '{meant}'"):
+                warren_celery.setup(new_app(), **{given: True})
+
+    def test_a_switch_is_true_or_false(self):
+        for value in "false", None, 0:
+            with self.assertRaisesRegex(TypeError, "'stack_traces' .* must be True or False"):
+                warren_celery.setup(new_app(), stack_traces=value)
+
+    def test_a_second_call_cannot_change_an_option(self):
+        app = new_app()
+        warren_celery.setup(app)
+        with self.assertRaisesRegex(ImproperlyConfigured, "leases=True cannot take effect"):
+            warren_celery.setup(app, leases=True)
+
+    def test_the_result_backend_refuses_unknown_options(self):
+        for name, hint in ("queues", "Did you mean 'queue'"), ("visibility_timeout", "It takes 'queue', 'ssl'"):
+            app = new_app(result_backend_transport_options={name: "jobs"})
+            warren_celery.setup(app)
+            with self.assertRaisesRegex(ImproperlyConfigured, f"no option '{name}'. {hint}"):
+                app.AsyncResult("any")
+
+
 class Addresses(unittest.TestCase):
     def test_the_address_follows_from_the_broker_and_the_url(self):
         for broker, url, expected in [
