@@ -14,6 +14,7 @@ import type { NodeSession } from '../cluster/node-session/node-session.ts';
 import { TOLERANCE_MS } from '../cluster/shard/shard-time.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
+import { isLoopback } from '../protocols/socket/local-clients.ts';
 import { checkBroker } from '../services/broker-check.ts';
 import { logInLocally } from '../services/ends/local-end.ts';
 import type { Config } from './config/config.ts';
@@ -117,6 +118,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
     questions,
     endedSessions: endedLogins,
     checkBroker: address => checkBroker(address, { clock, version: serverInfo.version }),
+    loopbackUsers: config.loopbackUsers,
     authenticate: login => logInLocally(service, login),
     tasks: { ordered: deps.taskOrdered, newId: () => randomBytes(TASK_ID_BYTES).toString('hex') },
     logins: { explain: (user, password) => service.logins.explain(user, password), tokens },
@@ -144,6 +146,3 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
   });
   return { service, management };
 }
-
-/** `address` is in the form of the protocol adapters, with or without a port. */
-const isLoopback = (address: string): boolean => /^(ipv[46]:)?(127\.|\[?::1\b|\[?::ffff:127\.)/.test(address);

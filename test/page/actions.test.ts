@@ -467,7 +467,10 @@ describe('a message', () => {
   it('is copied whole at http:// with a host name, and can be downloaded', async () => {
     const body = `${'long '.repeat(200_000)}end`;
     await test.fill('large', [body, Buffer.from([0xff, 0, 0xfe])]);
-    const page = await test.open('/queues/%2F/large?tab=messages', test.address('warren-0', NAMED_HOST));
+    // At such a name, the browser is no local client, so it needs another user than `guest`.
+    await test.http.ask('PUT', '/api/users/ann', { password: 'ann', tags: 'administrator' });
+    await test.http.ask('PUT', '/api/permissions/%2F/ann', { configure: '.*', write: '.*', read: '.*' });
+    const page = await test.open('/queues/%2F/large?tab=messages', test.address('warren-0', NAMED_HOST), 'ann');
     const message = page.locator('.messages details').first();
     await message.locator('summary').click();
     await message.getByRole('button', { name: 'Copy' }).click();

@@ -7,6 +7,7 @@ import { noSuch } from '../../broker/port/broker-error.ts';
 import type { Identity } from '../../broker/port/identity.ts';
 import { failed } from '../../lib/result.ts';
 import type { Consent, NameInVhost } from '../../service-definitions/consent/consent.ts';
+import type { AmqpAddress } from '../../service-definitions/shovel/amqp-address.ts';
 
 /** The user who sets or resumes an `AgreedWork`. */
 export interface Setter {
@@ -20,6 +21,8 @@ export const ADMINISTRATOR: Setter = { isAdministrator: true };
 export interface AgreedWorkDependencies {
   readonly gateway: Pick<ClusterGateway, 'parameters' | 'changeParameter'>;
   readonly nowMs: () => number;
+  /** The users that can log in only from the node's own machine. */
+  readonly loopbackUsers: readonly string[];
   /** The operator whom the audit trail names for changes. */
   readonly by?: Actor | undefined;
 }
@@ -43,6 +46,14 @@ export abstract class AgreedWork {
 
   /** Returns an error if the setter may not start this work. */
   abstract refusalOf(parameter: Parameter, setter: Setter): Result<never> | undefined;
+
+  /** A node is a local client of itself, and any host name can lead to it. So such a URI would lend a local user to a remote policymaker. */
+  protected refusalOfLogins(addresses: readonly AmqpAddress[]): Result<never> | undefined {
+    const user = this.#work.loopbackUsers.find(name => addresses.some(({ login }) => login?.user === name));
+    if (user === undefined) return undefined;
+    const text = `only an administrator may use a URI with the local user '${user}': name another user in it`;
+    return failed({ code: 'access-refused', text });
+  }
 
   /** Called with the former definition when it has been replaced or deleted. */
   async replaced(_before: Parameter | undefined): Promise<Result<void>> {

@@ -16,8 +16,9 @@ export class UpstreamAdministration extends AgreedWork {
   override refusalOf({ vhost, name, value }: Parameter, { isAdministrator }: Setter): Result<never> | undefined {
     const parsed = parseUpstream(name, parseJson(value) ?? null, vhost!);
     if (!parsed.ok) return invalid(`Validation failed\n\n${parsed.error.join('\n')}`);
-    const isOpen = parsed.value.addresses.some(({ login }) => login === UNLIMITED);
-    if (isAdministrator || !isOpen) return undefined;
+    if (isAdministrator) return undefined;
+    const { addresses } = parsed.value;
+    if (!addresses.some(({ login }) => login === UNLIMITED)) return this.refusalOfLogins(addresses);
     const text =
       'only an administrator may use this cluster without a user: name a user, as in amqp://USER:PASSWORD@/VHOST';
     return failed({ code: 'access-refused', text });

@@ -65,7 +65,7 @@ export class Logins {
     const { name } = known.value;
     if (!this.#loopbackUsers.includes(name) || this.#deps.isLoopback(peerAddress)) return known;
     const remedy =
-      "create another user with 'warren users add' on the node's machine or in its container, or remove this one from the setting 'loopbackUsers'";
+      "a proxy and a page of another site are not local; create another user with 'warren users add' on the node's machine or in its container, or remove this one from the setting 'loopbackUsers'";
     const text = `user '${name}' can only connect via localhost: ${remedy}`;
     return failed({ code: 'login-refused', text, isProven: true });
   }

@@ -1,13 +1,6 @@
 import { isIP, type Socket } from 'node:net';
-import { addressList, isListed } from '../config/address-list.ts';
+import { isLoopback, UNKNOWN } from '../../protocols/socket/local-clients.ts';
 import type { ProxiedClient } from './proxy-header.ts';
-
-const LOOPBACK = addressList(['127.0.0.0/8', '::1'])!;
-
-/** The address of a client that a proxy on this machine does not name. */
-export const UNKNOWN = '0.0.0.0';
-
-export const isLoopback = (address: string): boolean => isListed(LOOPBACK, address);
 
 /** A listener on `::` reports IPv4 addresses with a prefix. */
 const unmapped = (address = ''): string => address.replace(/^::ffff:(?=\d+\.)/, '');
@@ -24,7 +17,8 @@ export function withClientAddress(socket: Socket, client?: ProxiedClient): Socke
   if (client === undefined && address === socket.remoteAddress) return socket;
   return Object.defineProperties(socket, {
     localAddress: { value: local },
-    remoteAddress: { value: address },
+    // An upgrade to WebSocket can change it again.
+    remoteAddress: { value: address, configurable: true },
     remotePort: { value: client?.port ?? socket.remotePort },
     remoteFamily: { value: isIP(address) === 4 ? 'IPv4' : 'IPv6' },
   });

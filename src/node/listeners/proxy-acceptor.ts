@@ -1,8 +1,8 @@
 import type { BlockList, Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { isLoopback, UNKNOWN } from '../../protocols/socket/local-clients.ts';
 import { isListed } from '../config/address-list.ts';
-import { isLoopback, UNKNOWN } from './client-address.ts';
 import { type ProxiedClient, readProxyHeader } from './proxy-header.ts';
 
 const HEADER_TIMEOUT_MS = 10_000;

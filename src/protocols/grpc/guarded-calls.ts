@@ -73,7 +73,12 @@ class GuardedCall extends ServerInterceptingCall implements RequestReceiver<unkn
   }
 
   async #begin(metadata: Metadata): Promise<void> {
-    const caller = { metadata, getPeer: () => this.getPeer(), getAuthContext: () => this.getAuthContext() };
+    const caller = {
+      metadata,
+      getPeer: () => this.getPeer(),
+      getHost: () => this.getHost(),
+      getAuthContext: () => this.getAuthContext(),
+    };
     const known = await this.#login?.authenticate(caller);
     if (this.#isOver) return;
     if (known?.ok === false) return this.fail(known.error);

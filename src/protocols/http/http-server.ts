@@ -8,6 +8,7 @@ import { attempt } from '../../lib/attempt.ts';
 import type { ConnectionRoom } from '../../lib/connection-room.ts';
 import { succeeded } from '../../lib/result.ts';
 import { HttpConnections } from '../socket/http-connections.ts';
+import { clientAddress } from '../socket/local-clients.ts';
 import { Api, type ApiDependencies, ROUTES } from './api.ts';
 import { PageFiles } from './page-files.ts';
 import { authenticate, hasToken, isByItself, isOfPage, isShownTo } from './requests/authentication.ts';
@@ -213,7 +214,7 @@ export class HttpServer {
 
   async #enter(serving: Serving, tag: Action['tag']): Promise<Caller> {
     const { method, headers } = serving.request;
-    const ip = serving.socket.remoteAddress ?? '';
+    const ip = clientAddress(serving.socket.remoteAddress ?? '', serving.request);
     // Browsers mark requests from pages of other sites. Such a request may have credentials that a user has
     // entered for this node, so it must not change anything.
     if (method !== 'GET' && /^(cross|same)-site$/.test(String(headers['sec-fetch-site']))) {

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { WebSocketServer as Upgrader } from 'ws';
 import type { Clock } from '../../lib/clock.ts';
 import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import { clientAddress } from '../socket/local-clients.ts';
 import type { MessageKind } from './frame-splitter.ts';
 import { libraryStream, WebSocketStream } from './web-socket-stream.ts';
 
@@ -45,6 +46,9 @@ export class WebSocketServer {
     });
     upgrader.shouldHandle = ({ url = '' }) => [path, '/ws'].includes(url.split('?', 1)[0]!.replace(/\/$/, ''));
     this.#http.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+      Object.defineProperty(socket, 'remoteAddress', {
+        value: clientAddress(request.socket.remoteAddress ?? '', request),
+      });
       const library = libraryStream(request.socket);
       upgrader.handleUpgrade(request, library, Buffer.alloc(0), upgraded => {
         if (head.length > 0) socket.unshift(head);

@@ -247,7 +247,7 @@ export function framed(way: Way, bytes: Uint8Array): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
-export const UPGRADE = `GET /ws HTTP/1.1\r\nHost: n\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${btoa('x'.repeat(16))}\r\n\r\n`;
+export const UPGRADE = `GET /ws HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${btoa('x'.repeat(16))}\r\n\r\n`;
 
 async function upgrade(socket: Socket): Promise<void> {
   socket.write(UPGRADE);

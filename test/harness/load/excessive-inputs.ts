@@ -111,7 +111,7 @@ function* ofHttp(port: number): Generator<ExcessiveInput> {
   for (const path of ['login', 'exchanges/%2F/amq.default/publish', 'definitions']) {
     for (const [name, [type, body]] of Object.entries(bodies)) {
       const login = path === 'login' ? '' : `authorization: ${GUEST.authorization}\r\n`;
-      const head = `POST /api/${path} HTTP/1.1\r\nhost: n\r\n${login}content-type: ${type}\r\ncontent-length: ${body.length}`;
+      const head = `POST /api/${path} HTTP/1.1\r\nhost: localhost\r\n${login}content-type: ${type}\r\ncontent-length: ${body.length}`;
       const bytes = bytesOf(head, '\r\n\r\n', body);
       // A reset can overtake the refusal while the client still writes.
       yield {

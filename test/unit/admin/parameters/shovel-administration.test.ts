@@ -6,7 +6,12 @@ import { newSecret } from '../../../../src/service-definitions/shovel/webhook-si
 import { LocalGateway } from '../../../harness/broker/local-gateway.ts';
 import { exported, localManagement } from '../../../harness/broker/management.ts';
 
-const VALUE = { 'src-uri': 'amqp://ann:secret@/', 'src-queue': 'a', 'dest-uri': 'amqp://h', 'dest-queue': 'b' };
+const VALUE = {
+  'src-uri': 'amqp://ann:secret@/',
+  'src-queue': 'a',
+  'dest-uri': 'amqp://ann:secret@h',
+  'dest-queue': 'b',
+};
 const PLACE = { vhost: '/', name: 's' };
 const PARAMETER = { ...PLACE, component: 'shovel', value: JSON.stringify(VALUE) };
 const KEYLESS = { 'dest-uri-header': 'callback' };
@@ -193,6 +198,24 @@ describe('a shovel', () => {
     expect(await management.shovels.resume(PLACE, { isAdministrator: true })).toMatchObject({ ok: true });
   });
 
+  it.each(['amqp://guest:guest@/', 'amqp://guest:guest@localhost', 'amqp://any-name.example'])(
+    'or an upstream that logs in as a local user is for administrators: %s',
+    async uri => {
+      const refused = { ok: false, error: { code: 'access-refused', text: expect.stringContaining("user 'guest'") } };
+      for (const [component, value] of [
+        ['shovel', { ...VALUE, 'src-uri': uri }],
+        ['shovel', { ...VALUE, 'dest-uri': uri }],
+        ['federation-upstream', { uri }],
+      ] as const) {
+        const parameter = { ...PLACE, component, value: JSON.stringify(value) };
+        expect(await management.parameters.setParameter(parameter, POLICYMAKER)).toMatchObject(refused);
+        expect(await management.parameters.setParameter(parameter, { isAdministrator: true })).toMatchObject({
+          ok: true,
+        });
+      }
+    },
+  );
+
   it('to an exchange is imported with a warning, unless it says what becomes of unroutable messages', async () => {
     const toExchange = { 'src-uri': 'amqp://', 'src-queue': 'out', 'dest-uri': 'amqp://', 'dest-exchange': 'events' };
     const imported = (value: object) => management.parameters.put({ ...PARAMETER, value: JSON.stringify(value) });
@@ -223,6 +246,7 @@ describe('a shovel', () => {
       },
       nodeName: () => 'warren-0',
       checkBroker: async () => undefined,
+      loopbackUsers: [],
       authenticate: () => expect.unreachable(),
       openSession: () => expect.unreachable(),
       nowMs: () => (consent === '' ? 1 : 2),

@@ -11,6 +11,8 @@ it.each([
   ['::ffff:127.0.0.6', '::ffff:10.0.0.5', undefined, '0.0.0.0'],
   ['::1', 'fd00::5', undefined, '0.0.0.0'],
   ['127.0.0.6', '10.0.0.5', '127.0.0.1', '0.0.0.0'],
+  // With a port, this would be loopback.
+  ['10.0.0.7', '10.0.0.5', '::1:5', '0.0.0.0'],
   ['127.0.0.6', '10.0.0.5', '192.0.2.7', '192.0.2.7'],
 ])(
   'a connection from %s to %s with the PROXY address %s comes from %s',
