@@ -48,6 +48,7 @@ export const SLOW_UNITS = [
     'queue/pages/entry-times',
     'queue/pages/id-table',
     'queue/priorities',
+    'queue/release-logs',
     'queue/rules/arriving/deduplication',
     'queue/rules/arriving/length-limit',
     'queue/rules/delivering/stream-readers',

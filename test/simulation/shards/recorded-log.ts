@@ -2,7 +2,6 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert } from '../../../src/lib/assert.ts';
 import { groupId, type LogIndex } from '../../../src/lib/ids.ts';
-import { HASH_MARK_ENTRIES } from '../../../src/queue/commands/limits.ts';
 import type { HashMark } from '../../../src/queue/pages/running-hash.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { type Entry, type EntryId, EntryKind } from '../../../src/raft/messages.ts';
@@ -15,11 +14,9 @@ import { restoreMachine } from '../../harness/queue/shard-driver.ts';
 import { type ShardOverview, shardOverview } from '../../harness/queue/shard-views.ts';
 import { assembleCheckpoint } from '../../harness/storage/whole-checkpoint.ts';
 
-/** Where recorded logs lie: one folder for each, never changed once a version that wrote it is released. */
-export const LOGS = join(import.meta.dirname, '../../fixtures/logs');
-export const SHARD = groupId(1);
-/** The checkpoint next to the log was cut here. */
-export const CHECKPOINT_AT = HASH_MARK_ENTRIES >> 1;
+/** Logs in the segments of a journal: one folder for each. They never change. */
+export const LOGS = join(import.meta.dirname, '../../fixtures/logs/journals');
+const SHARD = groupId(1);
 
 /** The expected state after the recorded entries. */
 export interface ExpectedState {

@@ -14,7 +14,7 @@ import {
   stateOf,
 } from './recorded-log.ts';
 
-/** Recorded by `scripts/fixtures/record-log.ts`; a log that a released version wrote stays here for ever. */
+/** Logs of the first version, with the bytes of its journal and of its key-value store. */
 describe.each(readdirSync(LOGS))('the recorded log %s', name => {
   const folder = join(LOGS, name);
   const read = (file: string): unknown => JSON.parse(readFileSync(join(folder, file), 'utf8'));
