@@ -123,7 +123,7 @@ function checkOffered(declared: Declared, exchangeArguments: FieldTable): Broker
   return { code: 'not-implemented', text: `${what} is not supported: ${found.instead}` };
 }
 
-/** Arguments that new exchanges cannot have, with their replacements. The first release stored them without an effect. */
+/** Arguments that new exchanges cannot have, with their replacements. Exchanges of old clusters can have them, without an effect. */
 export const offeredElsewhere = (
   exchangeArguments: FieldTable,
 ): readonly { readonly name: string; readonly instead: string }[] =>

@@ -79,7 +79,7 @@ export function metadataMembership({ members, hasJoined }: Pick<Formation, 'memb
   return { voters: ids.slice(0, voters), outgoing: [], learners: ids.slice(voters) };
 }
 
-/** The first release refuses the formats of later versions. `joined` and `recovered` end with a checksum. */
+/** A node refuses a format that it does not know. `joined` and `recovered` end with a checksum. */
 const FormationFormat = { first: 1, withVersion: 2, joined: 3, recovered: 4, standby: 5 } as const;
 export const FORMATION_FORMAT_MAX = FormationFormat.standby;
 

@@ -2,7 +2,7 @@ import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { PERMIT_KEPT_MS, PERMITS_KEPT_MS } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 
-/** Whether a queue waits for a permit. Earlier releases also store and send 1, which means the same as `permit`. */
+/** Whether a queue waits for a permit. Old checkpoints also have 1, which means the same as `permit`. */
 export const Wish = { none: 0, permit: 2 } as const;
 export type Wish = (typeof Wish)[keyof typeof Wish];
 

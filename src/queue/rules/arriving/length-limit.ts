@@ -4,6 +4,7 @@ import { CREDIT_SEARCH_MAX, FOLLOW_MESSAGES_MAX } from '../../commands/limits.ts
 import type { LengthLimit } from '../../commands/queue-config.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import { earlierNextToDrop } from '../earlier/earlier-length-limit.ts';
 import { giveUpReady, isDeadLetterBlocked } from '../leaving/give-up.ts';
 import { wake, wakeFirst } from '../waiting/delayed-messages.ts';
 
@@ -84,12 +85,11 @@ function aboveLimit(queue: QueueState, limit: LengthLimit) {
   };
 }
 
-/** The oldest message of the lowest priority, whatever it waits for; before version 72, a ready one first. Delayed messages come last. */
+/** The oldest message of the lowest priority, whatever it waits for. Delayed messages come last. */
 function nextToDrop(state: ShardState, queue: QueueState): number {
+  if (state.version < VERSIONS.v72) return earlierNextToDrop(state, queue);
   const { messages } = queue;
   const ready = messages.ready === 0 ? undefined : messages.leastWanted;
-  if (state.version < VERSIONS.v72)
-    return ready ?? (messages.behind > 0 ? messages.firstBehind(false) : wakeFirst(state, queue));
   if (messages.behind + messages.suspects === 0) return ready ?? wakeFirst(state, queue);
   const behind = messages.firstBehind(true);
   if (ready === undefined) return behind;

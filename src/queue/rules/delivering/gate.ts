@@ -5,7 +5,8 @@ import type { ConsumerWait, QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import { WAIT_OVER } from '../../state/queue-totals.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { legacyCountDelivery, wasAboveCanaryShare } from '../earlier/earlier-canaries.ts';
+import { legacyCountDelivery, wasLeftToOthers } from '../earlier/earlier-canaries.ts';
+import { awaitsFormerShard } from '../earlier/earlier-moves.ts';
 import { countCanaryDelivery, isAboveCanaryShare, isStopped } from '../failing/canary.ts';
 import { isHalfOpen } from '../failing/circuit-breaker.ts';
 import { failureRulesOf } from '../failing/failure-rules.ts';
@@ -65,9 +66,7 @@ export function blockedReasonOf(state: ShardState, queue: QueueState, taker?: Qu
   if (queue.pausedMs !== undefined) return 'paused';
   // A `get` cannot wait, and must not report an empty queue.
   if (awaitsDeadLetters(state, queue) && !taker?.isPseudo) return 'dead-letters';
-  // In logs of one version, a `get` also waits for the messages in the former shard if an operator has set the rate.
-  const isLater = queue.rateSet !== undefined && (queue.totals?.elsewhere?.ready ?? 0) > 0;
-  return isLater && taker?.isPseudo && state.version === VERSIONS.rateOfBoth ? 'moving' : undefined;
+  return awaitsFormerShard(state, queue, taker) ? 'moving' : undefined;
 }
 
 /**
@@ -100,8 +99,8 @@ export function isLeftToOthers(
   need: ReleaseNumber = NO_RELEASE,
 ): boolean {
   if (queue.canary === undefined || isExempt(state, taker)) return false;
-  if (state.version >= VERSIONS.v71) return isAboveCanaryShare(state, queue, taker, need);
-  return !isProbe && kind !== 'reserved' && wasAboveCanaryShare(queue, taker);
+  if (state.version < VERSIONS.v71) return wasLeftToOthers(queue, taker, kind === 'reserved', isProbe);
+  return isAboveCanaryShare(state, queue, taker, need);
 }
 
 /** The position of the first message of this kind that the release of the taker may have. */
@@ -161,7 +160,7 @@ export function deliverAdmitted(
   }
   if (queue.canary === undefined || isExempt(state, taker)) return;
   if (state.version >= VERSIONS.v71) countCanaryDelivery(queue.canary, taker);
-  else if (!isProbe && kind !== 'suspects') legacyCountDelivery(queue.canary, taker);
+  else legacyCountDelivery(queue.canary, taker, kind === 'suspects', isProbe);
 }
 
 /** The position of the probe for the taker. Undefined: its next message. */

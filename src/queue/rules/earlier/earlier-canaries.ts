@@ -1,5 +1,12 @@
 import { VERSIONS } from '../../../lib/versions.ts';
-import { CANARY_FAILURES_MAX, CANARY_WAIT_MS } from '../../commands/limits.ts';
+import { Settlement } from '../../commands/commands.ts';
+import {
+  CANARY_ENDS_MIN,
+  CANARY_FAILURES_MAX,
+  CANARY_MS_MIN,
+  CANARY_STEPS,
+  CANARY_WAIT_MS,
+} from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
 import { type CanaryDeployment, type CanaryRelease, WAITED, WHOLE } from '../../state/canary-deployment.ts';
 import { consumersInOrder } from '../../state/consumer-rings.ts';
@@ -23,7 +30,7 @@ export function legacyRegisterRelease(
 const isActiveWorker = ({ isConsuming, worker, unsettled, lastDelivery, deliverThrough }: QueueConsumer): boolean =>
   isConsuming && worker !== '' && (unsettled.count > 0 || lastDelivery < deliverThrough);
 
-export function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer: QueueConsumer): boolean {
+function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer: QueueConsumer): boolean {
   const own = canary!.of(consumer);
   if (own === undefined || own.share === WHOLE) return false;
   if (own.isStopped) return true;
@@ -33,6 +40,14 @@ export function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer:
   }
   return false;
 }
+
+/** The share concerns neither probes nor messages that need a release. */
+export const wasLeftToOthers = (
+  queue: QueueState,
+  taker: QueueConsumer,
+  isReserved: boolean,
+  isProbe: boolean,
+): boolean => !isProbe && !isReserved && wasAboveCanaryShare(queue, taker);
 
 export function legacyStartCanaryWait(state: ShardState, queue: QueueState): void {
   const { canary, messages } = queue;
@@ -45,14 +60,44 @@ export function legacyStartCanaryWait(state: ShardState, queue: QueueState): voi
   canary!.waitsUntilMs = isHeld ? state.timeMs + CANARY_WAIT_MS : NEVER;
 }
 
-export function legacyCountDelivery(canary: CanaryDeployment, consumer: QueueConsumer): void {
+export function legacyCountDelivery(
+  canary: CanaryDeployment,
+  consumer: QueueConsumer,
+  isSuspect: boolean,
+  isProbe: boolean,
+): void {
+  if (isProbe || isSuspect) return;
   canary.deliveries++;
   const own = canary.of(consumer);
   if (own !== undefined) own.given++;
   if (own?.share === WHOLE) canary.waitsUntilMs = NEVER;
 }
 
-export function legacyVerdict({ known }: CanaryDeployment, own: CanaryRelease): 'faulty' | 'sound' {
+const FAILURES: ReadonlySet<Settlement> = new Set([
+  Settlement.failed,
+  Settlement.postponed,
+  Settlement.return,
+  Settlement.discard,
+  Settlement.lost,
+]);
+
+/** Called when a consumer has ended its work on a message. Failures during an outage do not count. */
+export function legacyCountWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
+  const canary = queue.canary!;
+  const own = canary.of(taker);
+  const isFailure = FAILURES.has(how);
+  if (own === undefined || (isFailure ? queue.circuit?.isOpen : how !== Settlement.settle)) return;
+  own[isFailure ? 'failed' : 'done']++;
+  own.ended++;
+  if (own.share === 0 || own.share === WHOLE) return;
+  if (isFaulty(canary, own)) canary.set(own, 0, state.timeMs);
+  else if (own.ended >= CANARY_ENDS_MIN && state.timeMs >= own.sinceMs + CANARY_MS_MIN) {
+    canary.set(own, CANARY_STEPS.find(step => step > own.share)!, state.timeMs);
+    state.pending.touch(queue);
+  }
+}
+
+function isFaulty({ known }: CanaryDeployment, own: CanaryRelease): boolean {
   let [failed, ended] = [0, 0];
   for (const other of known.values()) {
     if (other.share !== WHOLE) continue;
@@ -60,7 +105,7 @@ export function legacyVerdict({ known }: CanaryDeployment, own: CanaryRelease): 
     ended += other.done + other.failed;
   }
   const expected = (own.done + own.failed) * (ended === 0 ? 0 : failed / ended);
-  return own.failed - expected >= CANARY_FAILURES_MAX ? 'faulty' : 'sound';
+  return own.failed - expected >= CANARY_FAILURES_MAX;
 }
 
 /** Called when the version is reached. More names have a release now, and getters count; these workers were not limited so far. */

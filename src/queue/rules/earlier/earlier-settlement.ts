@@ -12,6 +12,7 @@ import { attemptOf } from '../failing/failures.ts';
 import { maySuspect } from '../failing/isolation.ts';
 import { hasFailed } from '../failing/retry-pause.ts';
 import { type Fate, kindOfReturn, reachesLimit, track } from '../settling/fate.ts';
+import { legacyCountWork } from './earlier-canaries.ts';
 import { classifyOutcome } from './earlier-circuit-breakers.ts';
 import { admitNextSuspect } from './earlier-isolation.ts';
 
@@ -44,7 +45,8 @@ export function concludeEarlierDelivery(
   const isLast = !isAcknowledged && reachesLimit(queue, chunk, i, told);
   const judged = isJudged ? classifyOutcome(state, consumer, chunk, i, outcome, isLast, isAcknowledged) : told;
   const countsAs = isAcknowledged ? told : judged;
-  if (queue.canary !== undefined && !isExempt(state, consumer)) countWork(state, queue, consumer, outcome);
+  if (queue.canary !== undefined && !isExempt(state, consumer))
+    (state.version >= VERSIONS.v71 ? countWork : legacyCountWork)(state, queue, consumer, outcome);
   const kind = isAcknowledged ? 'acknowledged' : kindOfReturn(queue, chunk, i, countsAs);
   const failure = isAcknowledged ? toldFailure : attemptOf(state, consumer, countsAs, terms.attempt);
   const fate: Fate = { consumer, chunk, i, outcome, isAcknowledged, isLast, kind, countsAs, failure };

@@ -6,7 +6,7 @@ import { reserveAgain, wake } from '../waiting/delayed-messages.ts';
 import { updateOffersAt } from '../waiting/message-group-turns.ts';
 import { releaseHolders } from './earlier-isolation.ts';
 
-/** In version 72, the isolation has a deadline. Only logs of that release need this rule. */
+/** In version 72, the isolation has a deadline. Only logs of that version need this rule. */
 
 /** Ends the isolation of a queue's suspects, which are then delivered like other messages. False: this `apply` has reached its limit. */
 export function endIsolation(state: ShardState, queue: QueueState): boolean {

@@ -16,7 +16,7 @@ import { consumersInOrder } from '../../state/consumer-rings.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { legacyRegisterRelease, legacyVerdict } from '../earlier/earlier-canaries.ts';
+import { legacyRegisterRelease } from '../earlier/earlier-canaries.ts';
 import { isHalfOpen } from './circuit-breaker.ts';
 
 /**
@@ -105,23 +105,22 @@ const FAILURES: ReadonlySet<Settlement> = new Set([failed, postponed, Settlement
 export function countWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
   const canary = queue.canary!;
   const own = canary.of(taker);
-  const isNew = state.version >= VERSIONS.v71;
   const isFailure = FAILURES.has(how);
-  if (own === undefined || (!isFailure && how !== settle && !(isNew && how === taken))) return;
+  if (own === undefined || (!isFailure && how !== settle && how !== taken)) return;
   const isLost = taker.session.isEnded && !isBusy(state, taker);
-  if ((isFailure && queue.circuit?.isOpen) || (isNew && (!taker.isWorker || isLost))) return;
+  if ((isFailure && queue.circuit?.isOpen) || !taker.isWorker || isLost) return;
   own[isFailure ? 'failed' : 'done']++;
   own.ended++;
-  if (isNew) canary.compare(own, isFailure);
+  canary.compare(own, isFailure);
   if (own.share === 0 || own.share === WHOLE) return;
-  const verdict = isNew ? canary.verdictOf(own) : legacyVerdict(canary, own);
+  const verdict = canary.verdictOf(own);
   // Without earlier workers beside it, the failures of a release may have any cause.
-  if (verdict === 'faulty' && (!isNew || hasEarlierWorker(state, queue, own, NO_RELEASE))) {
+  if (verdict === 'faulty' && hasEarlierWorker(state, queue, own, NO_RELEASE)) {
     reached('shard.release-stopped');
     canary.set(own, 0, state.timeMs);
   } else if (verdict === 'sound' && own.ended >= CANARY_ENDS_MIN && state.timeMs >= own.sinceMs + CANARY_MS_MIN) {
     reached('shard.release-grows');
-    if (isNew) canary.endStep(own);
+    canary.endStep(own);
     canary.set(own, CANARY_STEPS.find(step => step > own.share)!, state.timeMs);
     state.pending.touch(queue);
   }

@@ -20,7 +20,7 @@ import { QueueTotals } from '../../state/queue-totals.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { expectConsumer } from '../delivering/consumer-commands.ts';
 import { changeLimit } from '../delivering/permits.ts';
-import { raiseVersion } from '../leaving/expiry-tracking.ts';
+import { raiseVersion } from '../earlier/raise-version.ts';
 import { SEALED } from '../managing/change-settings.ts';
 import { forgetConsumer, pruneTombstones, remove } from '../managing/deletion.ts';
 import { queueCounts } from '../managing/queue-counts.ts';

@@ -8,6 +8,7 @@ import { KnownPublishes } from '../../pages/known-publishes.ts';
 import type { KnownRepeats, QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { windowOf } from '../arriving/deduplication.ts';
+import { refillWindow } from '../earlier/earlier-moves.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 import { holdMessageGroups } from './held-message-groups.ts';
 import { allIds, withShiftedTimes } from './remembered-ids.ts';
@@ -85,12 +86,6 @@ function learnIds(state: ShardState, queue: QueueState, ids: readonly KnownId[])
   const known = windowOf(state, queue);
   const unknown = ids.filter(({ digest }) => !known.knows(digest, state.timeMs, window));
   if (state.version >= VERSIONS.v74) known.merge(state.tracker, unknown, state.timeMs, window);
-  else {
-    const all = [...unknown, ...allIds(state, queue.id)];
-    known.clear(state.tracker);
-    for (const { digest, cameMs } of all.sort((a, b) => a.cameMs - b.cameMs)) {
-      if (cameMs + window.ms > state.timeMs) known.add(state.tracker, digest, Math.min(cameMs, state.timeMs), window);
-    }
-  }
+  else refillWindow(state, known, [...unknown, ...allIds(state, queue.id)], window);
   scheduleDeadline(state, queue);
 }
