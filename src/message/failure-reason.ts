@@ -3,7 +3,7 @@ import { matchesPattern, shortened } from './text.ts';
 /** The maximum length of a reason in bytes of UTF-8; longer ones are cut. */
 export const REASON_BYTES_MAX = 1_024;
 /** The maximum length of a reason after `withoutNumbers`, in bytes of UTF-8. */
-const ALIKE_BYTES_MAX = 256;
+export const ALIKE_BYTES_MAX = 256;
 
 /** The reason that a consumer gave for a failure, shortened. Undefined: the consumer gave none. */
 export const failureReason = (text: string): string | undefined =>

@@ -135,7 +135,7 @@ describe('failed messages', () => {
       const { json } = await node.ask('GET', '/api/warren/queues/%2F/reasons.retried/messages');
       return (json as { messages: { last_failure?: object }[] }).messages[0]?.last_failure;
     });
-    expect(row).toEqual({ at: expect.any(Number), worker: '127.0.0.1', reason: 'HTTP #' });
+    expect(row).toEqual({ at: expect.any(Number), worker: '127.0.0.1', reason: 'HTTP 503' });
   });
 });
 

@@ -1,5 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
+import { normalizeReason } from '../../message/failure-reason.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
 import { PageKind, type PageTracker, StatePage } from '../pages/checkpoint-pages.ts';
 
@@ -14,13 +15,21 @@ class SharedTexts {
   /** The number of messages with each text. Not stored: recounted at a restore. */
   readonly #uses: number[] = [];
   readonly #numbers = new Map<string, number>();
+  /** The number of texts that a message has. */
+  #used = 0;
 
   /** `touch` is called before the texts change. */
   take(text: string, touch: () => void): number {
     if (text === '') return NONE;
     const number = this.#numbers.get(text) ?? this.#add(text, touch);
-    if (number !== NONE) this.#uses[number - 1]!++;
+    this.use(number);
     return number;
+  }
+
+  /** Whether a message has this text, or less than half of the room is in use. */
+  hasSpareRoomFor(text: string): boolean {
+    const number = this.#numbers.get(text);
+    return this.#used < FAILURE_TEXTS_MAX / 2 || (number !== undefined && this.#uses[number - 1]! > 0);
   }
 
   #add(text: string, touch: () => void): number {
@@ -40,21 +49,27 @@ class SharedTexts {
   }
 
   use(number: number): void {
-    if (number !== NONE) this.#uses[number - 1]!++;
+    if (number !== NONE && this.#uses[number - 1]!++ === 0) this.#used++;
   }
 
   release(number: number): void {
-    if (number !== NONE) this.#uses[number - 1]!--;
+    if (number !== NONE && --this.#uses[number - 1]! === 0) this.#used--;
   }
 
   textOf(number: number): string {
     return number === NONE ? '' : this.#texts[number - 1]!;
   }
 
-  /** The text of the most messages. Undefined if none has one. */
+  /** The text of the most messages. Texts that differ only in numbers count together, with `#` for these. Undefined if no message has one. */
   get mostFrequent(): string | undefined {
-    const most = Math.max(0, ...this.#uses);
-    return most === 0 ? undefined : this.#texts[this.#uses.indexOf(most)];
+    const groups = new Map<string, { readonly text: string; readonly uses: number }>();
+    for (const [i, text] of this.#texts.entries()) {
+      if (this.#uses[i] === 0) continue;
+      const alike = normalizeReason(text);
+      const known = groups.get(alike);
+      groups.set(alike, { text: known === undefined ? text : alike, uses: (known?.uses ?? 0) + this.#uses[i]! });
+    }
+    return [...groups.values()].sort((a, b) => b.uses - a.uses)[0]?.text;
   }
 
   /** For a recount. */

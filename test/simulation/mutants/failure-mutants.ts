@@ -14,7 +14,7 @@ export const FAILURE_MUTANTS: readonly Mutant[] = [
     name: 'reason-of-others-forgotten',
     breaks: 'a reason is given up with the first message that leaves, though others have it',
     file: 'src/queue/state/queue-failures.ts',
-    find: '    if (number !== NONE) this.#uses[number - 1]!--;',
+    find: '    if (number !== NONE && --this.#uses[number - 1]! === 0) this.#used--;',
     replace: '    if (number !== NONE) this.#uses[number - 1] = 0;',
     runsMax: 100,
   },

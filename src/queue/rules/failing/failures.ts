@@ -1,7 +1,13 @@
 import { assert } from '../../../lib/assert.ts';
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
-import { type FailedAttempt, normalizeReason, withoutNumbers } from '../../../message/failure-reason.ts';
+import {
+  ALIKE_BYTES_MAX,
+  type FailedAttempt,
+  normalizeReason,
+  withoutNumbers,
+} from '../../../message/failure-reason.ts';
+import { shortened } from '../../../message/text.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { ATTEMPTS_MAX } from '../../commands/limits.ts';
 import { ReferenceState } from '../../pages/chunk-storage.ts';
@@ -47,14 +53,20 @@ export function storeFailure(
   state.tracker.touch(chunk);
   const columns = chunk.storage!.failureColumns();
   releaseTexts(queue.failures, chunk, i);
-  const alike = state.version >= VERSIONS.v71 ? normalizeReason(reason) : withoutNumbers(reason);
-  const numbers = queue.failures.take(state.tracker, alike, worker);
+  const numbers = queue.failures.take(state.tracker, sharedReason(state, queue.failures, reason), worker);
   columns.set(i, Math.max(1, Math.floor(state.timeMs / SECOND_MS)), numbers.reason, numbers.worker);
   state.hash.mix(numbers.reason ^ numbers.worker);
 }
 
+/** A reason keeps its numbers if it is short and the queue has few reasons. The remaining room is left for reasons without numbers. */
+function sharedReason({ version }: ShardState, { reasons }: QueueFailures, reason: string): string {
+  if (version >= VERSIONS.v2_0_0 && shortened(reason, ALIKE_BYTES_MAX) === reason && reasons.hasSpareRoomFor(reason))
+    return reason;
+  return version >= VERSIONS.v71 ? normalizeReason(reason) : withoutNumbers(reason);
+}
+
 /** Undefined: no failed attempt is known. */
-export function lastFailure(queue: QueueState, { storage }: ReferenceChunk, i: number): PastAttempt | undefined {
+function lastFailure(queue: QueueState, { storage }: ReferenceChunk, i: number): PastAttempt | undefined {
   const columns = storage!.failures;
   if (columns === undefined || columns.seconds[i] === 0) return undefined;
   const { reasons, workers } = queue.failures!;
@@ -65,19 +77,23 @@ export function lastFailure(queue: QueueState, { storage }: ReferenceChunk, i: n
   };
 }
 
-/** Like `lastFailure`. A queue has room for few texts, so the others come from the failed attempts of a tracked job. */
+/** Like `lastFailure`. A queue has room for few texts, so the others, and the numbers that a reason has lost, come from the failed attempts of a tracked job. */
 export function lastAttempt(
   state: ShardState,
   queue: QueueState,
   chunk: ReferenceChunk,
   i: number,
-): FailedAttempt | undefined {
+): PastAttempt | undefined {
   const last = lastFailure(queue, chunk, i);
-  if (last === undefined || !queue.failures!.isFull || state.version < VERSIONS.v74) return last;
+  if (last === undefined || state.version < VERSIONS.v74) return last;
+  const lacksNumbers = state.version >= VERSIONS.v2_0_0 && last.reason.includes('#');
+  if (!queue.failures!.isFull && !lacksNumbers) return last;
   const id = chunk.storage!.idOf(i, 'tracked');
   const found = id && queue.tracking?.attempts?.find(id, last.timeMs, { ms: SECOND_MS, idsMax: ATTEMPTS_MAX });
   const { worker = '', reason = '' } = found?.page.endAt(found.slot) ?? {};
-  return { worker: last.worker || worker, reason: last.reason || reason };
+  // The record can have only the beginning of the reason.
+  const isOwn = lacksNumbers && reason !== '' && last.reason.startsWith(normalizeReason(reason));
+  return { timeMs: last.timeMs, worker: last.worker || worker, reason: isOwn ? reason : last.reason || reason };
 }
 
 /** The last attempt at a dead letter. If it has no reason, that of an earlier attempt is used. */

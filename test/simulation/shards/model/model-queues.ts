@@ -37,9 +37,10 @@ const lostWith = ({ worker, tag }: ModelConsumer, version: number): FailedAttemp
   reason: 'consumer disconnected',
 });
 
-const pastAttempt = ({ worker, reason }: FailedAttempt, timeMs: number): PastAttempt => ({
+/** Tests have too few different reasons to make a queue leave out their numbers. */
+const pastAttempt = ({ worker, reason }: FailedAttempt, timeMs: number, version: number): PastAttempt => ({
   worker,
-  reason: normalizeReason(reason),
+  reason: version >= VERSIONS.v2_0_0 ? reason : normalizeReason(reason),
   timeMs: Math.max(1, Math.floor(timeMs / 1_000)) * 1_000,
 });
 
@@ -275,7 +276,7 @@ export class ModelQueues {
         }
         totals.returned++;
       }
-      if (attempt !== undefined) message.failure = pastAttempt(attempt, this.timeMs);
+      if (attempt !== undefined) message.failure = pastAttempt(attempt, this.timeMs, this.version);
       settleStackTrace(message, attempt !== undefined);
       forgetResultOf(this, consumer.queue!, message);
       this.#comeBack(consumer.queue!, message, how, terms.pauseMs);

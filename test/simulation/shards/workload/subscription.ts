@@ -211,7 +211,9 @@ export class Subscription implements ConsumerReceiver {
     }
     // Shards of earlier versions do not know it.
     const isTold = end !== 'settled' && this.#workload.cluster.version >= VERSIONS.failureReasons;
-    const attempt = isTold ? { worker: `${this.id}`, reason: `timeout ${numbers[0]}` } : undefined;
+    const attempt = isTold
+      ? { worker: `${this.id}`, reason: `timeout in step ${'abcdefg'[numbers[0]! % 7]}` }
+      : undefined;
     const { swarm, version } = this.#workload.cluster;
     // Some failures have a stack trace, in the runs in which consumers attach notes.
     if (isTold && swarm.workload.progress !== undefined && version >= VERSIONS.v1_1_0 && numbers[0]! % 3 !== 0) {

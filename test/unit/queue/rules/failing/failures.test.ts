@@ -34,18 +34,36 @@ const failures = ({ machine }: ShardDriver) =>
 const deadLetters = ({ machine }: ShardDriver) =>
   [...machine.deadLetterBoxes()].flatMap(box => [...box.all()].map(({ failure }) => failure));
 
-it('remembers the last failed attempt of a message that stays, without numbers and ids', () => {
+it('remembers the last failed attempt of a message that stays', () => {
   const driver = new ShardDriver();
   driver.waitedMs = 5_400;
   driver.run(ALICE, declare(), enqueue('a'), enqueue('b'), consume(1, { prefetch: 2, worker: 'w1' }));
   driver.run(ALICE, fail(Settlement.failed, 1, 'timeout after 30 s'));
   driver.run(ALICE, fail(Settlement.return, 3, 'order 4f1b-99ac-2200 has no IBAN'));
   driver.restore();
-  expect(failures(driver)).toEqual([{ timeMs: 5_000, worker: 'w1', reason: 'order # has no IBAN' }]);
+  expect(failures(driver)).toEqual([{ timeMs: 5_000, worker: 'w1', reason: 'order 4f1b-99ac-2200 has no IBAN' }]);
   driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(1) }));
   const lost = { timeMs: 5_000, worker: 'w1', reason: 'consumer disconnected' };
   expect(failures(driver)).toEqual([lost, lost]);
   checkInvariants(driver.machine);
+});
+
+it.each([
+  [VERSIONS.v1_1_0, 0],
+  [VERSIONS.v2_0_0, FAILURE_TEXTS_MAX / 2],
+])('at version %i, keeps the numbers of %i reasons, and counts all of them together', (version, exact) => {
+  const driver = new ShardDriver();
+  driver.machine = new ShardMachine(new ShardState(version));
+  const numbers = Array.from({ length: FAILURE_TEXTS_MAX + 1 }, (_, i) => i + 1);
+  driver.run(ALICE, declare(), ...numbers.map(() => enqueue('x')), consume(1, { prefetch: numbers.length }));
+  for (const number of numbers) {
+    driver.run(ALICE, fail(Settlement.postponed, number, `no order ${number}`));
+    if (number % 400 === 0) driver.restore();
+  }
+  expect(failures(driver).map(({ reason }) => reason)).toEqual(
+    numbers.map(number => `no order ${number > exact ? '#' : number}`),
+  );
+  expect(driver.machine.frequentReason(QUEUE)).toBe('no order #');
 });
 
 it('knows the most frequent reason of the messages that are still there', () => {
@@ -71,7 +89,7 @@ it('has dead letters tell why they failed, word for word, or what was said befor
   driver.run(ALICE, out => writeSettle(out, Settlement.discard, consumerId(1), [4, 4]));
   const expected = [
     { worker: 'w1', reason: 'timeout after 30 s' },
-    { worker: 'w1', reason: 'timeout after # s' },
+    { worker: 'w1', reason: 'timeout after 31 s' },
     undefined,
   ];
   expect(deadLetters(driver)).toEqual(expected);

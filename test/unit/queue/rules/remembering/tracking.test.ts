@@ -157,7 +157,10 @@ describe('the state of a message by its id', () => {
       const numbers = Array.from({ length: count }, (_, i) => i + 1);
       const nameOf = (number: number) => String(number).replace(/./g, digit => 'aeioulmnrß'[Number(digit)]!);
       const fail = (number: number): Write => {
-        const attempt = { worker: `pay-${number}`, reason: `${nameOf(number)} is unknown`.padEnd(300, '.') };
+        const attempt = {
+          worker: `pay-${number}`,
+          reason: `${nameOf(number)} has no order ${number}`.padEnd(300, '.'),
+        };
         return out => writeSettle(out, how, WORKER as never, [number, number], { pauseMs: 0, attempt });
       };
       driver.run(ALICE, consume(WORKER), ...numbers.map(send));
@@ -167,7 +170,7 @@ describe('the state of a message by its id', () => {
       }
       const told = numbers.map(number => stateOf(driver, number));
       expect(told.map(({ worker, reason }) => `${worker} ${reason?.split('.', 1)}`)).toEqual(
-        numbers.map(number => `pay-${number} ${nameOf(number)} is unknown`),
+        numbers.map(number => `pay-${number} ${nameOf(number)} has no order ${number}`),
       );
       expect(told.at(-2)).toMatchObject(target);
     },
