@@ -4,7 +4,7 @@ import { VERSION } from '../node/config/version.ts';
 import { findCommand } from './command-table.ts';
 import { AdminError } from './lib/admin-error.ts';
 import { parseArguments } from './lib/arguments.ts';
-import { complain, EXIT_OK, print, warnOfRepeat } from './lib/command.ts';
+import { complain, EXIT_OK, print } from './lib/command.ts';
 
 const PROGRAM = /^rabbitmq(ctl|admin|-[a-z]+)$/;
 
@@ -34,8 +34,6 @@ export async function runCommand(given: readonly string[]): Promise<number> {
   if (isHelp) return help(command.name.split(' '));
   const parsed = parseArguments(command, options);
   if (!parsed.ok) return complain(parsed.error);
-  for (const name of parsed.value.earlier?.keys() ?? [])
-    if (!command.flags.find(flag => flag.name === name)?.needsAll) warnOfRepeat(`--${name}`);
   try {
     return await command.run(parsed.value);
   } catch (error) {

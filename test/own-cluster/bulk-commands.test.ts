@@ -107,13 +107,17 @@ it('drops no repeated option silently, and deletes only what all values name', a
     /^warren: --state has several values/,
   );
   expect((await messages('move', 'jobs', 'aside', ...both)).out).toBe('moved 2 messages\n');
-  const warning = (option: string): string =>
-    `warren: ${option} is given more than once; only its last value applies\n`;
-  expect((await messages('move', 'jobs', 'aside', '--text', 'x', '--text', 'y')).error).toBe(warning('--text'));
-  expect((await messages('publish', 'jobs', 'x', '--header', 'a=1', '--header', 'a=2')).error).toBe(
-    warning('--header a'),
+  expect(await messages('move', 'jobs', 'aside', '--text', 'x', '--text', 'y')).toMatchObject({
+    code: 1,
+    error: 'warren: warren messages move: --text is given more than once; it takes one value\n',
+  });
+  expect(await messages('publish', 'jobs', 'x', '--header', 'a=1', '--header', 'a=2')).toMatchObject({
+    code: 1,
+    error: 'warren: --header a is given more than once; it takes one value\n',
+  });
+  expect((await runHere(['rabbitmqctl', '-p', 'a', '-p', 'b', 'help'])).error).toBe(
+    'warren: -p is given more than once; only its last value applies\n',
   );
-  expect((await runHere(['rabbitmqctl', '-p', 'a', '-p', 'b', 'help'])).error).toBe(warning('-p'));
 });
 
 it('sets jobs of a paused queue aside, and delivers none', async () => {

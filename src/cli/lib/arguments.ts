@@ -8,7 +8,7 @@ export interface FlagSpec {
   /** The name of its value in the help. Undefined for a switch. */
   readonly value?: string;
   readonly help: string;
-  /** Whether the option may be repeated; its values are then joined with line breaks. Otherwise the last value applies, with a warning. */
+  /** Whether the option may be repeated; its values are then joined with line breaks. Otherwise a second value is refused. */
   readonly mayRepeat?: boolean;
   /** Whether the command uses all values of a repeated option: the last from `Given.flags`, and the others from `Given.earlier`. */
   readonly needsAll?: boolean;
@@ -35,7 +35,7 @@ export interface Grammar {
 export interface Given {
   readonly positionals: readonly string[];
   readonly flags: ReadonlyMap<string, string>;
-  /** For each option that was given several times: its values before the last one. */
+  /** For each option with `needsAll` that was given several times: its values before the last one. */
   readonly earlier?: ReadonlyMap<string, readonly string[]>;
 }
 
@@ -59,8 +59,10 @@ export function parseArguments(grammar: Grammar, given: readonly string[]): Resu
       if (value === undefined) return wrong(`: ${flag} needs a value, ${spec.value}`);
       const key = spec.storedAs ?? spec.name;
       const before = flags.get(key);
-      if (!spec.mayRepeat && before !== undefined && before !== value)
+      if (!spec.mayRepeat && before !== undefined && before !== value) {
+        if (!spec.needsAll) return wrong(`: ${flag} is given more than once; it takes one value`);
         earlier.set(spec.name, [...(earlier.get(spec.name) ?? []), before]);
+      }
       flags.set(key, spec.mayRepeat && before !== undefined ? `${before}${REPEATED}${value}` : value);
     }
   }

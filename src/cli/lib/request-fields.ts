@@ -1,6 +1,5 @@
 import { AdminError } from './admin-error.ts';
 import { type FlagSpec, type Given, REPEATED, splitOnce, wholeNumber } from './arguments.ts';
-import { warnOfRepeat } from './command.ts';
 import type { Reader } from './duration.ts';
 
 /** An option that becomes a field of a request to the HTTP API. */
@@ -32,13 +31,14 @@ export const wholeUpTo =
   (flag: string, text: string): number =>
     wholeNumber(flag, text, 1, max);
 
-/** Returns the pairs of an option that can be repeated as `--flag NAME=VALUE`. If a name occurs twice, its last value applies. */
+/** Returns the pairs of an option that can be repeated as `--flag NAME=VALUE`. A second value for a name is refused. */
 export function pairsOf(flags: Given['flags'], flag: string): [string, string][] {
   const pairs = new Map<string, string>();
   for (const line of flags.get(flag)?.split(REPEATED) ?? []) {
     const [name, value] = splitOnce(line, '=');
     if (name === '' || value === undefined) throw new AdminError(`--${flag} '${line}' is not NAME=VALUE`);
-    if ((pairs.get(name) ?? value) !== value) warnOfRepeat(`--${flag} ${name}`);
+    if ((pairs.get(name) ?? value) !== value)
+      throw new AdminError(`--${flag} ${name} is given more than once; it takes one value`);
     pairs.set(name, value);
   }
   return [...pairs];
