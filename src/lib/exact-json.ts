@@ -17,3 +17,23 @@ export const parseLongJson = (text: string): unknown => parseExactJson(text, val
 /** Writes JSON like `JSON.stringify`, with all digits of each `bigint`. */
 export const longJsonText = (value: unknown, indent?: number): string =>
   JSON.stringify(value, (_, part: unknown) => (typeof part === 'bigint' ? JSON.rawJSON(String(part)) : part), indent);
+
+/** A long integer in values that are only passed on or shown. Unlike a `bigint`, `JSON.stringify` can write it. */
+export class LongInteger {
+  readonly value: bigint;
+
+  constructor(value: bigint) {
+    this.value = value;
+  }
+
+  toJSON(): unknown {
+    return JSON.rawJSON(this.toString());
+  }
+
+  toString(): string {
+    return String(this.value);
+  }
+}
+
+/** Reads JSON like `JSON.parse`, so that `JSON.stringify` writes all digits of long integers again. */
+export const fromJsonText = (text: string): unknown => parseExactJson(text, value => new LongInteger(value));

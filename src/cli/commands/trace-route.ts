@@ -2,20 +2,12 @@ import { at } from '../../http-api/paths.ts';
 import type { RouteStep } from '../../http-api/topology.ts';
 import { printable } from '../../lib/printable.ts';
 import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
-import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, EXIT_OK, print } from '../lib/command.ts';
+import { objectIn } from '../lib/json-argument.ts';
 import { OBJECT_FLAG } from '../lib/list-command.ts';
 import { type Column, objectJson, textTable } from '../lib/table.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
-
-function headersOf(text = '{}'): object {
-  try {
-    return JSON.parse(text) as object;
-  } catch (error) {
-    throw new AdminError(`--headers is not a JSON object of headers: ${(error as Error).message}`);
-  }
-}
 
 const STEP_COLUMNS: readonly Column<RouteStep>[] = [
   { name: 'source', value: ({ from }) => `${from.kind} '${from.name}'` },
@@ -25,7 +17,7 @@ const STEP_COLUMNS: readonly Column<RouteStep>[] = [
 ];
 
 async function traceRoute({ positionals: [exchange, routingKey = ''], flags }: Given): Promise<number> {
-  const headers = headersOf(flags.get('headers'));
+  const headers = objectIn(flags, 'headers');
   return withAdmin(flags, async client => {
     const request = { exchange, routing_key: routingKey, headers };
     const answer = await client.api('POST', at('warren/trace-route/:vhost', vhostIn(flags)), request);

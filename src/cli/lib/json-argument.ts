@@ -1,8 +1,8 @@
 import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
-import { longJsonText } from '../../lib/exact-json.ts';
+import { fromJsonText, longJsonText } from '../../lib/exact-json.ts';
 import { succeeded } from '../../lib/result.ts';
 import { parseJsonInput } from '../../node/config/json-input.ts';
-import { fromJsonText, type JsonObject } from '../../protocols/http/requests/json.ts';
+import type { JsonObject } from '../../protocols/http/requests/json.ts';
 import { AdminError } from './admin-error.ts';
 import type { Given } from './arguments.ts';
 

@@ -1,3 +1,4 @@
+import { LongInteger } from '../../lib/exact-json.ts';
 import { printable } from '../../lib/printable.ts';
 
 /** A value that is already JSON. `shown` replaces it in tables. */
@@ -137,4 +138,4 @@ const widthOf = (text: string): number => [...text].length;
 
 /** Formats an answer as one line of JSON, with numbers as numbers, and without names of types. */
 export const objectJson = (answer: object): string =>
-  `${JSON.stringify(answer, (key, value) => (key === '$typeName' ? undefined : typeof value === 'bigint' ? Number(value) : value))}\n`;
+  `${JSON.stringify(answer, (key, value) => (key === '$typeName' ? undefined : typeof value === 'bigint' ? new LongInteger(value) : value))}\n`;

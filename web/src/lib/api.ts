@@ -1,4 +1,5 @@
 import { type Answer, type Method, type Names, type Path, at as pathAt } from '../../../src/http-api/paths.ts';
+import { fromJsonText } from '../../../src/lib/exact-json.ts';
 import { heardTime } from './clock.ts';
 import { capitalized } from './format.ts';
 import { majorityText } from './majority.ts';
@@ -64,7 +65,7 @@ export async function api<M extends Method, P extends string>(
   signal?: AbortSignal,
 ): Promise<Answer<M, P>> {
   const text = await apiText(method, path, body, signal);
-  return (text === '' ? undefined : JSON.parse(text)) as Answer<M, P>;
+  return (text === '' ? undefined : fromJsonText(text)) as Answer<M, P>;
 }
 
 /** Creates an object; `what` names it, such as `a user called worker`. An existing one is not changed. Returns the answer. */

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { fromJsonText } from '../../../src/lib/exact-json.ts';
 
 interface Common {
   readonly label: string;
@@ -148,7 +149,7 @@ export const Tick = ({ label, name, isOn, isDisabled = false, onChange }: TickPr
 /** Parses JSON; throws an error with a text for the user. */
 export function jsonOf(text: string, what: string): unknown {
   try {
-    return JSON.parse(text);
+    return fromJsonText(text);
   } catch (error) {
     throw new Error(`${what}: this is not JSON (${error instanceof Error ? error.message : error})`);
   }

@@ -12,7 +12,7 @@ import { encodeSentBack } from '../../../message/sent-back.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { type FieldValues, fields, flag, object, optional, text, usually } from '../requests/fields.ts';
+import { exactObject, type FieldValues, fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
 import { fieldJson, toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed } from '../requests/vhost-scope.ts';
@@ -62,9 +62,11 @@ async function draftOf(call: Call, queue: QueueRecord) {
 const CHANGED = {
   exchange: text,
   routing_key: text,
-  properties: object,
+  properties: exactObject,
   /** Undefined keeps the body. */
   payload: optional(text),
+  /** The answer to a `GET` is a valid body, too. */
+  payload_bytes: optional(whole(0)),
 } as const;
 
 type Changed = FieldValues<typeof CHANGED>;

@@ -1,4 +1,5 @@
 import { DefinitionsReader } from '../../../admin/definitions/reader.ts';
+import { parseLongJson } from '../../../lib/exact-json.ts';
 import { inTurn } from '../../../lib/loop-turn.ts';
 import { boundedJson } from '../../../lib/relaxed-json.ts';
 import { BodyDecoder, decodeBody } from './body-decoder.ts';
@@ -7,6 +8,8 @@ import { badRequest, Refusal, unavailable } from './refusal.ts';
 /** Kinds of bodies with their own limit. One without a login has room for a token; messages have RabbitMQ's limit; definitions are parsed while they arrive. */
 export type BodyKind = 'anonymous' | 'message' | 'definitions';
 const BYTES_MAX = { anonymous: 128 * 1024, request: 1_000_000, message: 20_000_000, definitions: 50_000_000 } as const;
+/** A payload of this size fits into a body in base64, with room for the other fields. */
+export const PAYLOAD_BYTES_MAX = 0.7 * BYTES_MAX.message;
 /** The maximum size of all bodies whose requests are not answered yet. */
 const BODIES_BYTES_MAX = 60_000_000;
 /** A smaller body is never refused because of others. */
@@ -151,7 +154,7 @@ function checkedField([name, value]: [string, string]): [string, string] {
 
 /**
  * Parses JSON with the additions that RabbitMQ accepts. A missing or empty body and `null` are an empty object; so is an empty list, which
- * Erlang clients write.
+ * Erlang clients write. A long integer becomes a `bigint`.
  */
 function parseJson(text: string, count: (values: number) => void): unknown {
   if (text.trim() === '') return {};
@@ -160,7 +163,7 @@ function parseJson(text: string, count: (values: number) => void): unknown {
   count(bounded.value.values);
   let value: unknown;
   try {
-    value = JSON.parse(bounded.value.text);
+    value = parseLongJson(bounded.value.text);
   } catch {
     throw badRequest('not_json');
   }

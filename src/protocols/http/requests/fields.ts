@@ -18,6 +18,8 @@ export interface Field<Value> {
 export interface BodyCheck<Body> {
   readonly read: (body: unknown) => Body;
   readonly schema: JsonObject;
+  /** Returns what to do instead of sending this unknown field. */
+  readonly adviceOn?: (name: string) => string | undefined;
 }
 
 const described = <Value>(
@@ -54,7 +56,7 @@ export const whole = (min = Number.MIN_SAFE_INTEGER, max = Number.MAX_SAFE_INTEG
   });
 
 export const number: Field<number> = described({ type: 'number' }, (value, name) => {
-  const found = typeof value === 'string' && value.trim() !== '' ? Number(value) : value;
+  const found = typeof value === 'bigint' || (typeof value === 'string' && value.trim() !== '') ? Number(value) : value;
   if (typeof found === 'number' && Number.isFinite(found)) return found;
   throw wrong(value, name, 'a number');
 });
@@ -76,12 +78,24 @@ export const texts: Field<readonly string[]> = described(TEXTS, (value, name) =>
   throw wrong(value, name, 'a list of strings');
 });
 
-/** An object with any fields. Some clients write an empty one as an empty list. */
-export const object: Field<Readonly<Record<string, unknown>>> = described({ type: 'object' }, (value, name) => {
+/** An object with any fields, in which long integers are `bigint`. Some clients write an empty one as an empty list. */
+export const exactObject: Field<Readonly<Record<string, unknown>>> = described({ type: 'object' }, (value, name) => {
   if (isObject(value)) return value;
   if (Array.isArray(value) && value.length === 0) return {};
   throw wrong(value, name, 'an object');
 });
+
+/** Settings are `number`s. A long integer in them stands for no limit, so the nearest number has the same effect. */
+function withoutBigInts(value: unknown): unknown {
+  if (typeof value === 'bigint') return Number(value);
+  if (Array.isArray(value)) return value.map(withoutBigInts);
+  return isObject(value)
+    ? Object.fromEntries(Object.entries(value).map(([name, one]) => [name, withoutBigInts(one)]))
+    : value;
+}
+
+/** An object with any settings. */
+export const object = described({ type: 'object' }, (value, name) => exactObject(withoutBigInts(value), name));
 
 /**
  * Decodes base64. Throws a `Refusal` for any other text, because Node.js would ignore invalid characters and a different message would be
@@ -111,7 +125,7 @@ export const table: Field<FieldTable> = described(
 /** Any JSON value, including `null`. */
 export const anything: Field<unknown> = (value, name) => {
   if (value === undefined) throw wrong(value, name, 'there');
-  return value;
+  return withoutBigInts(value);
 };
 
 /** An object whose values all pass the check, as pairs of name and value. */
@@ -148,7 +162,7 @@ type Shape = Readonly<Record<string, Field<unknown>>>;
 /** The values that the fields of a body have after their checks. */
 export type FieldValues<Of extends Shape> = { readonly [Name in keyof Of]: ReturnType<Of[Name]> };
 
-/** Checks the fields of a body. Unknown fields are ignored, because tools repeat parts of the path there. */
+/** Checks the fields of a body. It ignores unknown fields; `checkFields` refuses them for Warren's own routes. */
 export const fields = <Of extends Shape>(shape: Of): BodyCheck<FieldValues<Of>> => ({
   read: body => {
     if (!isObject(body)) throw badRequest('not_json');

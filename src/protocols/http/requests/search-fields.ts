@@ -1,7 +1,7 @@
 import { parseInstant } from '../../../admin/messages/instant.ts';
 import type { SearchOrder } from '../../../admin/messages/search-order.ts';
 import { QUEUED_JOB_STATES } from '../../../http-api/job-states.ts';
-import { type Field, type FieldValues, flag, number, object, oneOf, optional, text, usually } from './fields.ts';
+import { exactObject, type Field, type FieldValues, flag, number, oneOf, optional, text, usually } from './fields.ts';
 import { badRequest } from './refusal.ts';
 
 const SECOND_MS = 1_000;
@@ -11,9 +11,9 @@ type WantedHeaders = Readonly<Record<string, string | readonly string[]>>;
 
 const headers: Field<WantedHeaders> = (value, name) =>
   Object.fromEntries(
-    Object.entries(object(value, name)).map(([header, wanted]) => {
+    Object.entries(exactObject(value, name)).map(([header, wanted]) => {
       const values = [wanted].flat();
-      if (values.length === 0 || !values.every(one => ['string', 'number', 'boolean'].includes(typeof one)))
+      if (values.length === 0 || !values.every(one => ['string', 'number', 'bigint', 'boolean'].includes(typeof one)))
         throw badRequest(`${name}.${header} must be a string, or a list of strings`);
       return [header, [...new Set(values.map(String))]];
     }),

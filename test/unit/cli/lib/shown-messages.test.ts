@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { CONTENT_COLUMNS } from '../../../../src/cli/lib/shown-messages.ts';
 import { jsonTable, textTable } from '../../../../src/cli/lib/table.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
-import { fromJsonText } from '../../../../src/protocols/http/requests/json.ts';
+import { fromJsonText } from '../../../../src/lib/exact-json.ts';
 
 it('people read in a few words why a message died, and programs all that its headers say', () => {
   const answer = `{
