@@ -169,11 +169,12 @@ describe('a declaration warns', () => {
   const declared = async (name: string, body: object = {}): Promise<string> =>
     ((await put(`warren/job-queues/%2F/${name}`, body)).json as { warnings: string[] }).warnings.join('; ');
 
-  async function expectWarning(name: string, body: object, text: string): Promise<void> {
+  async function expectWarning(name: string, body: object, text: string, isRefused = false): Promise<void> {
     const queues = [{ vhost: '/', name, preset: 'jobs', ...body }];
     const { json } = await http.ask('POST', '/api/definitions?results=true', { queues });
     expect(json).toMatchObject({ results: [{ detail: expect.stringContaining(text) }] });
-    expect(await declared(name, body)).toContain(text);
+    if (isRefused) expect(await put(`warren/job-queues/%2F/${name}`, body)).toMatchObject({ status: 400 });
+    else expect(await declared(name, body)).toContain(text);
   }
 
   it.each(['message-ttl', 'expires', 'max-length', 'max-length-bytes'])('of %s on its dead letters', async key => {
@@ -207,9 +208,9 @@ describe('a declaration warns', () => {
   });
 
   it('of fields without effect', async () => {
-    await expectWarning('outside', { 'delivery-limit': 0 }, `put 'delivery-limit' into "settings"`);
+    await expectWarning('outside', { 'delivery-limit': 0 }, `put 'delivery-limit' into "settings"`, true);
     await expectWarning('among', { arguments: { 'delivery-limit': 0 } }, `put 'delivery-limit' into "settings"`);
-    await expectWarning('misspelt', { setings: {} }, "the field 'setings' has no effect");
+    await expectWarning('misspelt', { setings: {} }, "the field 'setings' has no effect", true);
   });
 
   it("of an operator's rate, but not of its own earlier one", async () => {

@@ -197,7 +197,7 @@ export class HttpServer {
     };
     const answer = await this.api.bodies.during(request, async () => {
       const body = method !== 'GET' && hasBody(request) ? await this.#readBody(serving, action) : {};
-      return this.api.run(actions, { ...call, body });
+      return this.api.run(found, { ...call, body });
     });
     return sendAnswer(response, answer);
   }

@@ -1,16 +1,14 @@
-/** The query parameters that the OpenAPI document describes: those of jobs, paging, deletion and imports. */
+/** The query parameters that the OpenAPI document describes. Warren's own routes refuse all others. */
 
-export type QueryParameters = Readonly<
-  Record<string, readonly [type: 'string' | 'integer' | 'number' | 'boolean', description: string]>
->;
+import type { QueryParameters } from './requests/strict-request.ts';
 
 /** Each list that can answer with a page takes these parameters. */
 export const PAGING: QueryParameters = {
   page: ['integer', 'The number of the page, starting at 1. Without it, the response is an array of all rows.'],
-  page_size: ['integer', 'The number of rows on a page.'],
-  name: ['string', 'With `page`, returns only rows whose name contains this string.'],
-  use_regex: ['boolean', 'Whether `name` is a regular expression.'],
-  where: ['string', 'With `page`, returns only rows that meet conditions such as `messages>0,consumers=0`.'],
+  page_size: ['integer', 'The number of rows on a page.', 'page'],
+  name: ['string', 'With `page`, returns only rows whose name contains this string.', 'page'],
+  use_regex: ['boolean', 'Whether `name` is a regular expression.', 'name'],
+  where: ['string', 'With `page`, returns only rows that meet conditions such as `messages>0,consumers=0`.', 'page'],
   sort: ['string', 'The field by which rows are sorted.'],
   sort_reverse: ['boolean', 'Whether the order is descending.'],
   columns: ['string', 'The fields to return for each row, separated by commas. Default: all.'],
@@ -22,6 +20,7 @@ const QUEUE: QueryParameters = {
 const STATES: QueryParameters = {
   ...QUEUE,
   attempts: ['boolean', 'Whether each state also lists the failed attempts at the job.'],
+  short_result: ['boolean', 'Whether a result is cut after 64 KiB, as in lists.'],
 };
 const JOB: QueryParameters = {
   ...STATES,
@@ -48,24 +47,40 @@ const IMPORT: QueryParameters = {
   results: ['boolean', 'Whether the response has a body with the counts, results and warnings of the import.'],
 };
 
-/** The parameters other than `PAGING`, by the keys of `Answers`. */
+const VHOST: QueryParameters = { vhost: ['string', 'Restricts the response to this virtual host.'] };
+const PERIOD: QueryParameters = {
+  since: ['string', 'The start of the period: a time with its zone, or milliseconds since 1970.'],
+  until: ['string', 'The end of the period, in the same form.'],
+};
+const FINDINGS: QueryParameters = { kind: ['string', 'Returns only findings of this kind.'] };
+const TOPOLOGY: QueryParameters = {
+  around: ['string', 'Returns only the surroundings of `queue:NAME`, `exchange:NAME` or `cluster:NAME`.'],
+  depth: ['integer', 'The number of steps that the surroundings reach.'],
+  name: ['string', 'Selects the queues and exchanges whose name contains this string.'],
+  use_regex: PAGING.use_regex!,
+};
+
+/** The parameters by the keys of `Answers`. RabbitMQ's lists also take `PAGING`. */
 export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'GET warren/messages/:vhost/:id': JOB,
   'DELETE warren/messages/:vhost/:id': {
     ...JOB,
     revoke: ['boolean', 'Whether a job with this id is also cancelled if it arrives later.'],
-    expected_in: ['string', 'With `revoke`, queues in which the job may still arrive, separated by commas.'],
+    expected_in: ['string', 'With `revoke`, queues in which the job may still arrive, separated by commas.', 'revoke'],
     keep_dead_letters: [
       'boolean',
       'With `revoke`, leaves a job in its dead-letter queue if it has failed, or is running and then fails.',
+      'revoke',
     ],
   },
   'GET warren/messages/:vhost/:id/events': STATES,
   'PUT warren/messages/:vhost/:id/result': QUEUE,
   'GET warren/results/:vhost/:queue/:id': {
     wait: ['number', 'Waits at most this many seconds for the result to exist. Default: no wait.'],
-    version: ['integer', 'With `wait`, waits until the stored result no longer has this `version`.'],
+    version: ['integer', 'With `wait`, waits until the stored result no longer has this `version`.', 'wait'],
     states: ['boolean', 'Whether the response also has the states of the job, unless the result is final.'],
+    attempts: ['boolean', 'Whether each state also lists the failed attempts at the job.', 'states'],
+    queue: ['string', 'The queue in which to look for the states. Default: all that the user may read.', 'states'],
   },
   'GET warren/queues/:vhost/:queue/leases': { lease: ['integer', 'Returns only the lease with this id.'] },
   'GET warren/queues/:vhost/:queue/messages': {
@@ -73,7 +88,14 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
     ...COUNT,
     truncate: ['integer', 'The maximum number of bytes to return of each message body.'],
   },
-  'GET warren/queues/:vhost/:queue/failures': AFTER,
+  'GET warren/queues/:vhost/:queue/failures': {
+    ...AFTER,
+    retrying: ['boolean', 'If true, only the jobs that wait for a retry are grouped.'],
+  },
+  'GET warren/queues/:vhost/:queue/history': {
+    ...PERIOD,
+    parts: ['integer', 'The number of parts into which the period is divided.'],
+  },
   'GET warren/queues/:vhost/:queue/groups': COUNT,
   'GET warren/delays/:vhost/:exchange': AFTER,
   'GET queues': ATTEMPTS,
@@ -81,7 +103,28 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'GET queues/:vhost/:queue': ATTEMPTS,
   'GET schedules': PAUSED,
   'GET schedules/:vhost': PAUSED,
+  'GET warren/work-queues': PAGING,
+  'GET warren/work-queues/:vhost': PAGING,
+  'GET warren/additive-policies': PAGING,
+  'GET warren/additive-policies/:vhost': PAGING,
+  'GET warren/findings': FINDINGS,
+  'GET warren/findings/:vhost': FINDINGS,
+  'GET warren/topology': TOPOLOGY,
+  'GET warren/topology/:vhost': TOPOLOGY,
+  'GET warren/cli/lists/:list': VHOST,
+  'GET warren/cli/parameters': { ...VHOST, global: ['boolean', 'If true, the parameters of the cluster are listed.'] },
+  'GET warren/cli/topology': {
+    ...VHOST,
+    depth: TOPOLOGY.depth!,
+    kind: ['string', 'Returns only the surroundings of a `queue` or an `exchange`.'],
+    name: ['string', 'The name of that queue or exchange.', 'kind'],
+  },
   'GET warren/audit': {
+    ...PERIOD,
+    ...VHOST,
+    user: ['string', 'Returns only the events of this user.'],
+    object: ['string', 'Returns only the events about the object with this name.'],
+    event: ['string', 'Returns only events of this kind.'],
     before: ['integer', 'The value of `next` in the previous response. Leave it out for the first page.'],
     ...COUNT,
   },

@@ -40,6 +40,7 @@ import {
   whole,
 } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
+import { checkFields } from '../requests/strict-request.ts';
 
 async function* policies(management: Management, vhost: string | undefined, ...components: PolicyComponent[]) {
   for (const component of components) {
@@ -169,11 +170,20 @@ export type Change = {
 
 const KIND = fields({ kind: oneOf(...(Object.keys(CHANGES) as Change['kind'][])) });
 
-const makeChange = action('administrator', async ({ management, body }: Call) => {
-  const { check, run } = CHANGES[KIND.read(body).kind];
-  const warnings = orRefuse(await run(management, check.read(body) as never));
-  return ok({ remarks: Array.isArray(warnings) ? warnings : [] });
-});
+const makeChange = action(
+  'administrator',
+  async ({ management, body: { kind, ...given } }: Call<Change>) => {
+    const { check, run } = CHANGES[kind];
+    checkFields(given, check);
+    const warnings = orRefuse(await run(management, check.read(given) as never));
+    return ok({ remarks: Array.isArray(warnings) ? warnings : [] });
+  },
+  // The other fields depend on the kind.
+  {
+    schema: { ...KIND.schema, additionalProperties: {} },
+    read: body => ({ ...(body as Change), ...KIND.read(body) }) as Change,
+  },
+);
 
 export const COMMAND_LINE = declared({
   '/warren/cli/lists/:list': {

@@ -29,6 +29,7 @@ const dropLeft = action(
   'administrator',
   async call => {
     const names = call.query.all === 'true' ? 'all' : call.body.queues;
+    if (names === 'all' && call.body.queues !== undefined) throw badRequest('use either queues or all=true, not both');
     if (names === undefined)
       throw badRequest('queues is missing; all=true drops the dead letters of all deleted queues');
     const { messageCount } = orRefuse(await call.management.leftDeadLetters.drop(vhostOf(call), names));

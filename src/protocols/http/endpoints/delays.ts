@@ -42,6 +42,7 @@ const cancelDelayed = action(
   'administrator',
   async call => {
     const ids = call.query.all === 'true' ? 'all' : call.body.ids;
+    if (ids === 'all' && call.body.ids !== undefined) throw badRequest('use either ids or all=true, not both');
     if (ids === undefined) throw badRequest('ids is missing; all=true cancels all messages');
     const exchange = exchangeNamed(call.path.exchange!);
     const { messageCount } = orRefuse(await call.management.delays.cancel(vhostOf(call), exchange, ids));

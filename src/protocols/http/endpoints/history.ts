@@ -6,7 +6,7 @@ import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
 import { KEPT_FIELDS, keptOrder } from '../requests/kept-fields.ts';
-import { refusalOf } from '../requests/refusal.ts';
+import { badRequest, refusalOf } from '../requests/refusal.ts';
 import { time } from '../requests/search-fields.ts';
 import { searchJson } from '../rows/search-row.ts';
 import {
@@ -91,6 +91,7 @@ const replay = action(
         next,
       });
     }
+    if (from !== undefined || body.details) throw badRequest('after and details have no effect without dry_run');
     const access = management.accessOf(caller.identity, vhost);
     const refused: BrokerError | undefined = access.store(to ?? queue);
     if (refused !== undefined) throw refusalOf(refused);

@@ -176,6 +176,10 @@ const dryRun = action(
     after: optional(text),
     list: optional(whole(0)),
     ...CHOICE,
+    // The request of each operation is valid here, too.
+    wait: optional(flag),
+    without_expiration: optional(flag),
+    request_id: optional(text),
   }),
 );
 

@@ -1,7 +1,7 @@
 import { parse } from 'node:querystring';
 import { badRequest } from './refusal.ts';
 
-/** Parses the query of a URL. A parameter with several values is refused when an endpoint reads it, so unknown ones stay ignored. */
+/** Parses the query of a URL. A parameter with several values is refused when an endpoint reads it, so RabbitMQ's routes ignore unknown ones. */
 export function parseQuery(text: string): Record<string, string> {
   const query = parse(text, '&', '=', { maxKeys: 0 });
   for (const [name, values] of Object.entries(query)) {

@@ -7,7 +7,7 @@ interface Route {
   readonly actions: Endpoints[string];
 }
 
-interface Found {
+export interface FoundRoute {
   /** The path with the names of its parameters: `queues/:vhost`. */
   readonly pattern: string;
   readonly actions: Endpoints[string];
@@ -27,7 +27,7 @@ export class Routes {
   }
 
   /** `path` is relative to `/api/`. Returns undefined if there is no endpoint. */
-  find(path: string): Found | undefined {
+  find(path: string): FoundRoute | undefined {
     const [, , ...given] = wholePath(path).replace(/\/$/, '').split('/').map(decoded);
     const isMeant = (part: string, i: number): boolean =>
       isParameter(part) ? given[i] !== '' || (OF_EXCHANGES.has(part) && i < given.length - 1) : part === given[i];
