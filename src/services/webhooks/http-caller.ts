@@ -9,13 +9,14 @@ import {
 import { isIP, type Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { surviveFailedWrites } from '../../protocols/socket/last-input.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
 import { agentOf, checkedWith, type DialOptions, dial } from '../dial/dial.ts';
 import { ANSWER_TEXT_BYTES, type CallResult, type EndpointAnswer, type NoAnswer } from './answers.ts';
 import type { NameResolver } from './name-resolver.ts';
 import type { WebhookHosts } from './webhook-hosts.ts';
 import { type ProxySettings, proxyFor } from './webhook-proxy.ts';
-import { BROKEN_OFF, readDespiteReset, readToEnd } from './whole-answer.ts';
+import { BROKEN_OFF, readToEnd } from './whole-answer.ts';
 
 /** An answer with longer headers has no status, so it counts as none. */
 export const HEADER_BYTES_MAX = 256 * 1024;
@@ -54,6 +55,12 @@ type Failed = NoAnswer & { readonly isStale: boolean };
 /** Node.js passes the options of a request on to its agent, which calls `connect` if it has no connection for it. */
 type CallOptions = RequestOptions & { readonly connect: () => Promise<Socket> };
 
+async function opened(connect: CallOptions['connect']): Promise<Socket> {
+  const socket = await connect();
+  surviveFailedWrites(socket, () => {});
+  return socket;
+}
+
 class Refused extends Error {}
 
 /** Calls endpoints by POST, and keeps the connections. Redirects are not followed. */
@@ -68,9 +75,7 @@ export class HttpCaller {
   constructor(deps: HttpCallerDependencies) {
     this.#deps = deps;
     const agents = (options: AgentOptions) =>
-      [false, true].map(isSecured =>
-        agentOf(isSecured, options, ({ connect }: CallOptions) => connect().then(socket => readDespiteReset(socket))),
-      );
+      [false, true].map(isSecured => agentOf(isSecured, options, ({ connect }: CallOptions) => opened(connect)));
     this.#keeping = agents({ keepAlive: true, timeout: IDLE_MS });
     this.#fresh = agents({ keepAlive: false });
   }

@@ -1,5 +1,5 @@
 /** Servers often repeat parts of a request in their errors. An error becomes a failure reason, which all readers of the queue see. */
-import { unescape as percentDecoded } from 'node:querystring';
+import { attempt } from '../../lib/attempt.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
 
 /** The parts of a request that can contain secrets. */
@@ -13,6 +13,7 @@ export interface SentSecrets {
 const SECRET_LENGTH_MIN = 8;
 
 const isLong = ({ length }: string): boolean => length >= SECRET_LENGTH_MIN;
+const percentDecoded = (text: string): string => attempt(() => decodeURIComponent(text)) ?? text;
 /** The credentials of a header such as `Bearer TOKEN`. */
 const lastWord = (text: string): string => text.slice(text.lastIndexOf(' ') + 1);
 
@@ -21,7 +22,7 @@ export function withoutSecrets(text: string, { address: { target, login }, heade
   const [path = '', ...query] = target.split(/[?&]/);
   const inAddress = [path.slice(path.lastIndexOf('/') + 1), ...query.map(pair => pair.slice(pair.indexOf('=') + 1))];
   const values = [...(headers?.values() ?? [])];
-  const secrets = [...inAddress, ...inAddress.map(one => percentDecoded(one)), ...values, ...values.map(lastWord)]
+  const secrets = [...inAddress, ...inAddress.map(percentDecoded), ...values, ...values.map(lastWord)]
     .filter(isLong)
     .concat(login === undefined ? [] : [lastWord(basicAuthorization(login)), login.password].filter(Boolean))
     // PHP escapes slashes in JSON.

@@ -1,9 +1,11 @@
 /**
  * Receives the response to a call, for webhooks and `warren work`. A handler works while it writes, and many handlers end when their client
  * hangs up. So each response is read to its end, and its status counts only then.
+ *
+ * A server that responds without reading the request resets the connection, and the next write fails. Callers use `surviveFailedWrites`,
+ * so that they still get that response.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
 
 export const BROKEN_OFF = 'the connection was closed during the answer';
 
@@ -27,24 +29,4 @@ export function readToEnd(response: IncomingMessage, bytesMax: number): Promise<
     response.on('error', () => resolve(undefined));
     response.on('close', () => resolve(undefined));
   });
-}
-
-type Written = (error?: NodeJS.ErrnoException | null) => void;
-
-/**
- * A server that responds without reading the request resets the connection. The next write then fails, and Node.js would close the socket
- * with the response unread. This function makes the socket drop such writes, so that reading decides how the call ends.
- */
-export function readDespiteReset(socket: Socket, onReset: () => void = () => {}): Socket {
-  const lenient =
-    (written: Written): Written =>
-    error => {
-      if (error?.code !== 'EPIPE' && error?.code !== 'ECONNRESET') return written(error);
-      onReset();
-      written();
-    };
-  const [write, writev] = [socket._write.bind(socket), socket._writev!.bind(socket)];
-  socket._write = (chunk, encoding, written) => write(chunk, encoding, lenient(written));
-  socket._writev = (chunks, written) => writev(chunks, lenient(written));
-  return socket;
 }
