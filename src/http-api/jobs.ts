@@ -7,6 +7,8 @@ export type Progress = { readonly progress_percent?: number; readonly progress_a
 export type JobResult = Payload & {
   /** The MIME type of the result. Absent if the worker gave none. */
   readonly content_type?: string;
+  /** True if `payload` is only the beginning of the result, as in lists. */
+  readonly truncated?: boolean;
   /** For a Celery task, its return value or its exception as a short text. */
   readonly summary?: string;
 };
@@ -95,6 +97,8 @@ type Results = {
 export type ManyResults = Results & {
   /** The time for which the queue keeps a result, in milliseconds. */
   readonly kept_ms?: number;
+  /** The size of the largest result that a `PUT` stores at present. Absent from nodes before 2.0.0, which store 64 KiB. */
+  readonly bytes_max?: number;
 };
 
 export type ResultWithStates = Results & Partial<JobStates>;

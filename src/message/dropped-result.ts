@@ -14,9 +14,19 @@ export const tellsOfIncompleteJob = (reason: string | undefined): boolean => rea
 export const isReasonOfDone = (reason: string | undefined): boolean =>
   tellsOfDroppedResult(reason) || tellsOfIncompleteJob(reason);
 
-/** The maximum size of the result of a job. */
-export const RESULT_BYTES_MAX = 64 * 1024;
+/** The part of a result that is listed with its job. Every node stores a result of this size, whatever its settings and its release. */
+export const LISTED_RESULT_BYTES = 64 * 1024;
+
+/** The maximum size of a result. Usually it is that of a message. */
+export interface ResultLimit {
+  readonly bytesMax: number;
+  /** When or why the limit is lower than usual, as the end of a sentence. */
+  readonly condition?: string;
+}
+
+export const oversizeText = (bytes: number, { bytesMax, condition }: ResultLimit): string =>
+  `has ${bytes} bytes; at most ${bytesMax}${condition === undefined ? '' : ` ${condition}`}`;
 
 /** The reason for which a result of this size is dropped. Undefined: it fits. A refusal would repeat a job that has done its work. */
-export const oversizedResult = (bytes: number): string | undefined =>
-  bytes > RESULT_BYTES_MAX ? droppedResult(`it has ${bytes} bytes; at most ${RESULT_BYTES_MAX}`) : undefined;
+export const oversizedResult = (bytes: number, limit: ResultLimit): string | undefined =>
+  bytes > limit.bytesMax ? droppedResult(`it ${oversizeText(bytes, limit)}`) : undefined;

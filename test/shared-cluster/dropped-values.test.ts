@@ -31,7 +31,7 @@ it('tells deleted, dropped and empty results apart, also after a restore', async
   const command = (word: string) => runHere([word, join(directory, 'backup'), '--address', address()]);
   const jobs = await warren.jobs<keyof typeof ODD_VALUES>('few', { trackMax: 1 });
   const worker = jobs.work(kind => ODD_VALUES[kind]());
-  const ids = ['5 kB', 'small', '100 kB', 'nothing'] as const;
+  const ids = ['5 kB', 'small', 'cyclic', 'nothing'] as const;
   for (const id of ids) await (await jobs.publish(id, { id })).result().catch(() => {});
   await worker.stop();
   await warren.jobs('few', { trackMax: 100 });
@@ -45,7 +45,7 @@ it('tells deleted, dropped and empty results apart, also after a restore', async
   const ends = [
     ['NO_RESULT', 'the result was deleted'],
     [{ id: 'ch_1' }, undefined],
-    ['NO_RESULT', 'the result is dropped: it has 100000 bytes; at most 65536'],
+    ['NO_RESULT', expect.stringMatching(/^the result is dropped: it /)],
     [undefined, undefined],
   ];
   await expect.poll(() => Promise.all(ids.map(endOf))).toEqual(ends);
@@ -83,7 +83,7 @@ it.concurrent('ends a job that never reads the dropped result of a step', async 
   expect(await (await jobs.publish(1)).result()).toBe(1);
 });
 
-it.concurrent.for(['100 kB', 'cyclic', 'Response'] as const)(
+it.concurrent.for(['cyclic', 'Response'] as const)(
   'goes on without a progress and a result that are %s',
   async (kind, { expect }) => {
     const queue = await warren.queue(kind, { track: '1h' });
@@ -104,7 +104,7 @@ it.concurrent.for(['100 kB', 'cyclic', 'Response'] as const)(
   },
 );
 
-it('drops oversized progress and results of AMQP or plain gRPC, and ends their jobs', async () => {
+it('drops oversized progress of AMQP or plain gRPC, and ends their jobs', async () => {
   const jobs = await warren.jobs('raw', QUICK);
   const handles = [await jobs.publish(1), await jobs.publish(2)];
   const body = Buffer.alloc(65_537);
@@ -125,9 +125,7 @@ it('drops oversized progress and results of AMQP or plain gRPC, and ends their j
   await stream.until(() => stream.responses.length >= 2);
   stream.send({ request: { case: 'progress', value: { number: 1n, progress: 'x'.repeat(4_097) } } });
   stream.send({ request: { case: 'settle', value: { first: 1n, last: 1n, result: { body } } } });
-  const reason = 'the result is dropped: it has 65537 bytes; at most 65536';
-  for (const handle of handles)
-    await expect.poll(() => handle.status()).toMatchObject({ state: 'done', attempts: 1, reason });
+  for (const handle of handles) await expect.poll(() => handle.status()).toMatchObject({ state: 'done', attempts: 1 });
 });
 
 it('names the limit when progress is refused, to the client or in the log', async () => {

@@ -69,7 +69,6 @@ it('reads many results at once, and says how many ids it has read if they are la
 it.each<[what: string, method: string, path: string, body: object | undefined, status: number, text: string]>([
   ['a queue without x-track', 'PUT', 'untracked/a', { payload: '' }, 400, 'it has no x-track'],
   ['a missing queue', 'GET', 'missing/a', undefined, 404, "no queue 'missing'"],
-  ['a large result', 'PUT', 'jobs/a', { payload: 'x'.repeat(65_537) }, 400, '65536'],
   ['a long content type', 'PUT', 'jobs/a', { payload: '', content_type: 'x'.repeat(256) }, 400, 'content_type'],
   ['invalid base64', 'PUT', 'jobs/a', { payload: '?', payload_encoding: 'base64' }, 400, 'not valid base64'],
   ['too many ids', 'POST', 'jobs', { ids: Array(1_001).fill('a') }, 400, 'at most 1000'],

@@ -288,6 +288,14 @@ export const FAULTS: readonly Row[] = [
     full: [program('work')],
   },
   {
+    name: 'large-results',
+    shows: '1,000 results of 1 MiB take less than 10 MiB of heap, and pass a failover, a backup and a restore',
+    paths:
+      'src/admin/messages src/admin/collect/result-pages.ts src/queue/rules/remembering src/protocols/grpc/jobs-stream.ts',
+    short: [program('large-results --results 100')],
+    full: [program('large-results')],
+  },
+  {
     name: 'grpc-samples',
     shows:
       'the samples for gRPC in Python and Go with the newest libraries: publishers in threads and forks, and a worker whose node is killed or hangs',

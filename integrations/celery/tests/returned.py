@@ -75,7 +75,8 @@ class Returned(Scene):
             self.vhost.declare("old", {"x-track": "1D"})
             self.work(result_backend=f"warren_celery:Results{url}")
             for queue in "old", "celery":
-                result = self.s("text", 70_000).apply_async(task_id="again", queue=Queue(queue, no_declare=True))
+                target = Queue(queue, no_declare=True)
+                result = self.s("text", 14_000_000).apply_async(task_id="again", queue=target)
             with self.assertRaisesRegex(warren_celery.ResultTooLarge, "has succeeded"):
                 result.get(timeout=LIMIT_SECONDS)
 

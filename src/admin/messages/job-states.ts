@@ -4,6 +4,8 @@ import {
   CONTENT_TYPE_BYTES_MAX,
   type JobStatePage,
   type JobStatesRequest,
+  type KeyedResult,
+  type ResultRest,
   storeResult,
 } from '../../broker/operators/message-status.ts';
 import type { Result } from '../../broker/port/broker.ts';
@@ -26,14 +28,15 @@ import {
   type ValueOf,
   Variants,
 } from '../../lib/layout.ts';
-import { failed } from '../../lib/result.ts';
-import { RESULT_BYTES_MAX } from '../../message/dropped-result.ts';
+import { failed, succeeded } from '../../lib/result.ts';
+import { LISTED_RESULT_BYTES } from '../../message/dropped-result.ts';
 import { ResultMode } from '../../message/message-block.ts';
 import type { Command } from '../../queue/commands/command-table.ts';
 import { REMEMBERED_MAX } from '../../queue/commands/limits.ts';
 import { storedEnds, storedMarks } from '../../queue/commands/message-status.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
-import { TRIES_MAX } from './stored-piece.ts';
+import { decodedResult, piecesOfResult } from './result-pieces.ts';
+import { STORED_BYTES_MAX, TRIES_MAX } from './stored-piece.ts';
 
 /** What a queue with `x-track` knows about its jobs, in a backup: ends, failed attempts, marks and results. All times are times of day. */
 
@@ -41,7 +44,7 @@ const result = record({
   key: digest,
   expiresAtMs: number('u48'),
   contentType: optional(checked(text(), type => Buffer.byteLength(type) <= CONTENT_TYPE_BYTES_MAX)),
-  body: block(RESULT_BYTES_MAX),
+  body: block(LISTED_RESULT_BYTES),
 });
 
 /** The pages of a backup. The numbers are in its file. */
@@ -49,8 +52,12 @@ const PAGES = new Variants({
   ends: [1, { areAttempts: flag, ends: storedEnds }],
   results: [2, { results: list('u16', result, REMEMBERED_MAX) }],
   marks: [3, { marks: storedMarks }],
+  /** The beginning of a result, and the size of its rest. The rest is incomplete if the result was deleted during the backup. */
+  largeResult: [4, { result, restBytes: checked(number('u32'), bytes => bytes <= STORED_BYTES_MAX) }],
+  resultPiece: [5, { piece: block() }],
 });
 type Page = ValueOf<typeof PAGES>;
+type WholePage = Exclude<Page, { readonly kind: 'largeResult' | 'resultPiece' }>;
 
 /** Reads the pages of a queue. The results come last, because a job has its result before it ends. */
 export async function* readJobStates(deps: AskingDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
@@ -69,10 +76,24 @@ export async function* readJobStates(deps: AskingDependencies, queue: QueueRecor
       if (marks?.length) yield bytesOf({ kind: 'marks', marks });
       if (ends.length > 0) yield bytesOf({ kind: 'ends', areAttempts: kind === 'attempts', ends });
       if (cancelled.length > 0) yield bytesOf({ kind: 'ends', areAttempts: false, ends: cancelled });
-      const withBytes = results.map(one => ({ ...one, body: Buffer.from(one.body, 'base64') }));
-      if (results.length > 0) yield bytesOf({ kind: 'results', results: withBytes });
+      const small = results.filter(({ rest }) => rest === undefined).map(decodedResult);
+      if (small.length > 0) yield bytesOf({ kind: 'results', results: small });
+      for (const one of results) if (one.rest !== undefined) yield* readLargeResult(deps, queue, one, one.rest);
       from = next;
     }
+  }
+}
+
+async function* readLargeResult(
+  deps: AskingDependencies,
+  queue: QueueRecord,
+  start: KeyedResult,
+  rest: ResultRest,
+): AsyncGenerator<Result<Uint8Array>> {
+  yield bytesOf({ kind: 'largeResult', result: decodedResult(start), restBytes: rest.bytes });
+  for await (const piece of piecesOfResult(deps, queue, rest, TRIES_MAX)) {
+    if (piece.ok) yield bytesOf({ kind: 'resultPiece', piece: piece.value });
+    else if (piece.error.code !== 'no-queue') yield piece;
   }
 }
 
@@ -86,14 +107,55 @@ interface StoringDependencies {
   readonly clock: Pick<Clock, 'wallMs'>;
 }
 
+const INVALID = 'the request does not contain valid job states';
+
+/** Restores the pages of one backup, in their order. */
+export class JobStateStorer {
+  readonly #deps: StoringDependencies;
+  /** The large result whose pieces are arriving. */
+  #large: { readonly result: ValueOf<typeof result>; readonly pieces: Uint8Array[]; leftBytes: number } | undefined;
+
+  constructor(deps: StoringDependencies) {
+    this.#deps = deps;
+  }
+
+  async store(vhost: string, name: string, bytes: Uint8Array): Promise<Result<unknown>> {
+    const page = attempt(() => decoded(PAGES, bytes));
+    if (page === undefined || !PAGES.isSound(page)) return invalid(INVALID);
+    const whole = this.#joined(page);
+    if (!whole.ok) return whole;
+    const queue = this.#deps.gateway.topology.queue(vhost, name);
+    // A queue with `x-expires` may have expired, and one that was declared during the backup may be missing.
+    if (queue === undefined || whole.value === undefined) return succeeded(undefined);
+    return storePage(this.#deps, queue, whole.value, bytes.length);
+  }
+
+  /** Turns the last piece of a large result into a page with the whole result. Undefined: more pieces follow. */
+  #joined(page: Page): Result<WholePage | undefined> {
+    const large = this.#large;
+    this.#large = undefined;
+    if (page.kind === 'largeResult') {
+      this.#large = { result: page.result, pieces: [page.result.body], leftBytes: page.restBytes };
+      return succeeded(undefined);
+    }
+    if (page.kind !== 'resultPiece') return succeeded(page);
+    if (large === undefined || page.piece.length > large.leftBytes) return invalid(INVALID);
+    large.pieces.push(page.piece);
+    large.leftBytes -= page.piece.length;
+    if (large.leftBytes === 0)
+      return succeeded({ kind: 'results', results: [{ ...large.result, body: Buffer.concat(large.pieces) }] });
+    this.#large = large;
+    return succeeded(undefined);
+  }
+}
+
 /** Restores one page. A queue without `x-track` ignores it. */
-export async function storeJobStates(
+async function storePage(
   { gateway, clock }: StoringDependencies,
   queue: QueueRecord,
-  bytes: Uint8Array,
+  page: WholePage,
+  pageBytes: number,
 ): Promise<Result<unknown>> {
-  const page = attempt(() => decoded(PAGES, bytes));
-  if (page === undefined || !PAGES.isSound(page)) return invalid('the request does not contain valid job states');
   if (gateway.settings.of(queue).track === undefined) return { ok: true, value: undefined };
   const home = gateway.home(queue.home);
   const unanswered = failed({
@@ -112,7 +174,7 @@ export async function storeJobStates(
       page.kind === 'marks'
         ? { kind: 'remember-marks', queue: queue.id, marks: page.marks.map(shifted) }
         : { kind: 'remember-ends', queue: queue.id, areAttempts: page.areAttempts, ends: page.ends.map(shifted) };
-    const outcome = await ask(home, command, bytes.length + COMMAND_HEAD_BYTES);
+    const outcome = await ask(home, command, pageBytes + COMMAND_HEAD_BYTES);
     return outcome === undefined || outcome.kind === 'no-such-queue' ? { ok: true, value: undefined } : unanswered;
   }
   const nowMs = Math.floor(clock.wallMs());

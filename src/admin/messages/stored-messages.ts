@@ -33,7 +33,7 @@ import { decodeProperties } from '../../message/properties.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
-import { readJobStates, storeJobStates } from './job-states.ts';
+import { JobStateStorer, readJobStates } from './job-states.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { type SingleQueue, SingleQueueRestore } from './single-queue-restore.ts';
 import {
@@ -41,6 +41,7 @@ import {
   GONE,
   type OperatorCounts,
   type SetByOperator,
+  STORED_BYTES_MAX,
   type Stored,
   type StoredPiece,
   TRIES_MAX,
@@ -50,8 +51,6 @@ import { storeOffsets, withOffsets } from './stream-offsets.ts';
 /** The maximum number of messages in one page, and of bytes in one piece of a large message. */
 const COUNT = 200;
 const PIECE_BYTES = 512 * 1024;
-/** The maximum size of a message that is assembled here. Clients cannot publish larger ones. */
-const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
 /** The ids of a queue are read at most this many times. Then the backup fails. */
 const ID_ROUNDS_MAX = 10;
 
@@ -194,11 +193,9 @@ export class StoredMessages extends BackupReader {
     this.#deps = deps;
   }
 
-  /** Restores a page of `readJobStates`, before the messages of the backup. */
-  async storeJobStates(vhost: string, name: string, page: Uint8Array): Promise<Result<unknown>> {
-    const queue = this.#deps.gateway.topology.queue(vhost, name);
-    // A queue with `x-expires` may have expired, and one that was declared during the backup may be missing.
-    return queue === undefined ? { ok: true, value: undefined } : storeJobStates(this.#deps, queue, page);
+  /** Begins to restore the pages of `readJobStates`, before the messages of the backup. */
+  jobStateStorer(): JobStateStorer {
+    return new JobStateStorer(this.#deps);
   }
 
   async storeOffsets(vhost: string, name: string, bytes: Uint8Array): Promise<Result<void>> {
@@ -268,7 +265,7 @@ class MessageStorer {
     for (const piece of pieces) {
       this.#pieces.push(piece);
       this.#bytes += piece.block.length;
-      if (this.#bytes > MESSAGE_BYTES_MAX) return invalid(`a message has more than ${MESSAGE_BYTES_MAX} bytes`);
+      if (this.#bytes > STORED_BYTES_MAX) return invalid(`a message has more than ${STORED_BYTES_MAX} bytes`);
       if (piece.continues) continue;
       const first = this.#pieces[0]!;
       if (!piece.gone) {

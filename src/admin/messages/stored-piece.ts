@@ -48,6 +48,9 @@ export interface OperatorCounts {
   readonly rateLimit?: number | undefined;
 }
 
+/** The maximum size of a message or a result that a restore assembles. Clients cannot publish larger ones. */
+export const STORED_BYTES_MAX = 512 * 1024 * 1024;
+
 /** Attempts to reach a leader. They last long enough for an election. */
 export const TRIES_MAX = 100;
 

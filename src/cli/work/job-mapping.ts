@@ -4,7 +4,7 @@ import { type Message, withoutResult } from '../../client/consuming/message.ts';
 import type { Settled } from '../../client/consuming/settlements.ts';
 import { ownAttempts, ownDelayMs } from '../../client/jobs/retry-rules.ts';
 import { newMessage } from '../../grpc-wire/message-wire.ts';
-import { RESULT_BYTES_MAX } from '../../message/dropped-result.ts';
+import { oversizeText } from '../../message/dropped-result.ts';
 import { PROBE_MARK } from '../../message/note-headers.ts';
 import { shortened } from '../../message/text.ts';
 import { callId } from '../../service-definitions/shovel/webhook-signature.ts';
@@ -31,7 +31,8 @@ export function headersOf(job: Message): Record<string, string> {
 /** Returns the acknowledgement of a job, with the body of the handler's response as the job's result. */
 export function acknowledgementWith({ body, headers, mayLackEnd }: HandlerAnswer): Settled {
   if (body.bytes === 0) return { how: 'ack', pauseMs: 0, reason: '' };
-  if (body.bytes > RESULT_BYTES_MAX) return withoutResult(`it has ${body.bytes} bytes; at most ${RESULT_BYTES_MAX}`);
+  if (body.bytes > body.start.length)
+    return withoutResult(`it ${oversizeText(body.bytes, { bytesMax: body.start.length })}`);
   if (mayLackEnd) return withoutResult('it has no Content-Length, and the handler has reset the connection');
   const result = newMessage('', '', body.start);
   const type = headers['content-type'];

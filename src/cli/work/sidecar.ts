@@ -211,7 +211,7 @@ export class Sidecar {
     const [id, { holder, number }] = [idOf(job), Message.hold(job)];
     const endWatch = id && holder.cancellations.watch(number, id, close('the job was cancelled'));
     const endLimit = timeoutMs && clock.after(timeoutMs, close(`no answer within ${timeoutMs / 1_000} s`));
-    const answer = await post(socket, address, headersOf(job), job.body);
+    const answer = await post(socket, address, headersOf(job), job.body, holder.resultBytesMax);
     if (endWatch) endWatch();
     if (endLimit) endLimit();
     if (answer.ok) return this.#endOf(answer.value);

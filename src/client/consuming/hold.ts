@@ -24,6 +24,8 @@ const SETTLED = 'the attempt is over: its message is settled';
 /** The stream of a delivery, or the lease that has outlasted it. */
 export interface Holder {
   readonly cancellations: Cancellations;
+  /** The size of the largest result that the node accepts. */
+  readonly resultBytesMax: number;
   /** Whether the client has heard from a node so recently that the queue cannot have given the message to another. */
   isSure(hold: Hold): boolean;
   /** Returns false if the settlement has no effect, because the message is settled, or is delivered again. */

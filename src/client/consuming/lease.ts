@@ -12,6 +12,7 @@
 import { randomBytes } from 'node:crypto';
 import { BACKGROUND } from '../../lib/clock.ts';
 import { failed, succeeded } from '../../lib/result.ts';
+import { droppedResult, LISTED_RESULT_BYTES } from '../../message/dropped-result.ts';
 import { CLOSED_LEASE_MS, LEASE_MS, LEASE_SECRET_BYTES } from '../../message/job-lease.ts';
 import { refusedProgress } from '../job-state/progress.ts';
 import type { Link } from '../link/link.ts';
@@ -253,7 +254,8 @@ export class Lease {
       settles: settles.take(),
     };
     const answer = await this.#link.call('renewLease', request).then(succeeded, failed<WarrenError>);
-    if (!answer.ok) return answer.error;
+    if (!answer.ok)
+      return answer.error.code === 'TOO_LARGE' && this.#dropLargeResult(reports) ? this.#renew(sentMs) : answer.error;
     this.#sureUntilMs = sentMs + SURE_MS.long;
     if (this.#state === 'doubted' && this.#isSure) {
       this.#state = 'kept';
@@ -263,6 +265,17 @@ export class Lease {
     for (const [i, { resolve, reject }] of saving.entries())
       answer.value.stored[i] ? resolve() : reject(refusedProgress());
     return undefined;
+  }
+
+  /** This node has a lower limit than the one that delivered the job. Returns false if the last report has no large result. */
+  #dropLargeResult(reports: readonly Report[]): boolean {
+    const last = reports.at(-1);
+    if (last === undefined || !('settled' in last)) return false;
+    const { result, ...settled } = last.settled;
+    if (result === undefined || result.body.length <= LISTED_RESULT_BYTES) return false;
+    const reason = droppedResult(`it has ${result.body.length} bytes, which is too large for the node`);
+    this.#unconfirmed[this.#unconfirmed.indexOf(last)] = { ...last, settled: { ...settled, reason } };
+    return true;
   }
 
   #nextReports(): Report[] {

@@ -124,14 +124,14 @@ export class Message {
 
   /**
    * Acknowledges the message, which removes it from its queue. If the queue records job states (its option `track`), it stores `result`,
-   * which `Queue.result` returns. A result that is above 64 KiB, or that JSON would destroy, is dropped with a warning, and
+   * which `Queue.result` returns. A result that is larger than a message, or that JSON would destroy, is dropped with a warning, and
    * `Queue.result` rejects.
    */
   ack(options?: { readonly result?: Body }): boolean {
     if (options === undefined) return this.#settle(ACKNOWLEDGED);
     checked('ack', options, ACK, this.#warn);
     // Unlike other options, a result can be null.
-    const settled = acknowledgement(options?.result);
+    const settled = acknowledgement(options?.result, this.#hold);
     if (settled.reason !== '') this.#warn(`ack: ${settled.reason}`);
     return this.#settle(settled);
   }
@@ -328,14 +328,14 @@ export class Message {
 export const withoutResult = (why: string): Settled => ({ ...ACKNOWLEDGED, reason: reasonOf(droppedResult(why)) });
 
 /** An acknowledgement with the result, if that can be stored. An error would repeat a job that has done its work. */
-export function acknowledgement(value: unknown): Settled {
+export function acknowledgement(value: unknown, { holder }: Hold): Settled {
   if (value === undefined) return ACKNOWLEDGED;
   try {
     // UTF-8 cannot hold half of a surrogate pair, but JSON can.
     const isIllFormed = typeof value === 'string' && !value.isWellFormed();
     const result = messageWith('the result', isIllFormed ? jsonOf('the result', value) : (value as Body));
     if (isIllFormed) result.contentType = JSON_TYPE;
-    const reason = oversizedResult(result.body.length);
+    const reason = oversizedResult(result.body.length, { bytesMax: holder.resultBytesMax });
     return reason === undefined ? { how: 'ack', pauseMs: 0, reason: '', result } : { ...ACKNOWLEDGED, reason };
   } catch (error) {
     return withoutResult(messageOf(error).replace(/^the result/, 'it'));

@@ -59,7 +59,7 @@ const isSame = (one: Settled, other: Settled): boolean =>
   one.result === undefined &&
   other.result === undefined;
 
-/** A request ends above this size. With one more result, it still fits into the smallest limit that a node can have. */
+/** A request ends above this size. With one more result of the size that a node accepts, it still fits into that node's limit. */
 export const REQUEST_BYTES = 48 * 1024;
 const SETTLE_BYTES = 64;
 

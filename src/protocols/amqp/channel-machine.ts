@@ -143,6 +143,10 @@ export class AmqpChannel implements ChannelContext, SessionListener {
     return this.#state === 'open' && (!this.#waiting.isEmpty || (this.#isBusy && !PASSING.has(this.#method)));
   }
 
+  get takesOutcome(): boolean {
+    return this.#publisher.takesReason;
+  }
+
   /** Returns false if the frame was not accepted because publishes are held. The caller must pass it again. */
   feed(frame: Frame): boolean {
     if (!this.#isTouched) {

@@ -236,7 +236,7 @@ export class ChannelPublisher {
       return amqpError('precondition-failed', `unknown delivery tag ${about.tag}`);
     }
     if (about !== undefined && about.note === undefined) {
-      const dropped = oversizedResult(publish.bodyBytes);
+      const dropped = oversizedResult(publish.bodyBytes, this.#context.session.resultLimit());
       if (dropped !== undefined) return this.#takeReason(about.tag, [utf8Encode(dropped)]);
     }
     if (about?.note !== undefined && publish.bodyBytes > NOTES_BYTES_MAX) return this.#dropProgress(publish.bodyBytes);

@@ -155,6 +155,11 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
     return this.#channels.isWorking;
   }
 
+  /** Whether a channel is receiving a job's result, a reason or a renewal, which an alarm must not hold. */
+  get takesOutcome(): boolean {
+    return this.#channels.takesOutcome;
+  }
+
   /** Whether the answers that the socket has not taken exceed their limit. */
   get hasUnreadReplies(): boolean {
     return this.writer.replyBytes > this.limits.replyBytesMax;
@@ -515,6 +520,10 @@ class ChannelTable {
 
   get isWorking(): boolean {
     return this.#channels.some(channel => channel?.isWorking);
+  }
+
+  get takesOutcome(): boolean {
+    return this.#channels.some(channel => channel?.takesOutcome);
   }
 
   touched(channel: AmqpChannel): void {

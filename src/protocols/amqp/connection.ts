@@ -77,6 +77,7 @@ export class AmqpConnection implements ConnectionHost, ClientProtocol, ClientCon
       hasUnreadReplies: () => this.#machine.hasUnreadReplies,
       uploads: deps.uploads,
       unfinished: () => this.#machine.contentMemory,
+      passesAlarms: () => this.#machine.takesOutcome,
       refuse: (text: string) => this.#machine.connectionFailed(amqpError('resource-error', text), 0),
     };
     const options = { pool, outputBytesMax: limits.outputBytesMax, packets: peer.link.packets, served };

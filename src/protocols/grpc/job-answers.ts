@@ -32,7 +32,7 @@ function stateOf({ found: [found], knownSinceMs, deletedDeadLetters }: MessageSt
   if (result !== undefined)
     job.result = {
       $typeName: 'warren.v1.JobResult',
-      body: Buffer.from(result.body, 'base64'),
+      body: result.body,
       contentType: result.contentType ?? '',
     };
   return job;

@@ -1,4 +1,4 @@
-/** Each permit can hold a result of 64 KiB. A stream always gets a few, and more while the streams of its node together have few. */
+/** Each permit can hold the first 64 KiB of a result. A stream always gets a few, and more while the streams of its node together have few. */
 const OWN = 2;
 const STREAM_MAX = 128;
 const NODE_MAX = 1_024;

@@ -58,6 +58,8 @@ export interface ServedClient {
   readonly uploads: UploadBudget | undefined;
   unfinished(): Unfinished;
   /** See `Uploader`. */
+  passesAlarms?(): boolean;
+  /** See `Uploader`. */
   refuse(text: string): void;
 }
 
@@ -105,6 +107,7 @@ export class ClientSocket {
     this.#uploader = {
       unfinished: served.unfinished,
       isExcused: () => !protocol.mayRead && !served.hasUnreadReplies(),
+      passesAlarms: () => served.passesAlarms?.() === true,
       roomMade: () => this.inputMayGoOn(),
       refuse: text => {
         served.refuse(text);

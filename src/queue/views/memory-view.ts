@@ -1,6 +1,6 @@
 import type { QueueId } from '../../lib/ids.ts';
 import { resultsId } from '../commands/histories.ts';
-import { IDS_PER_PAGE } from '../commands/limits.ts';
+import { IDS_PER_PAGE, PIECE_BYTES_MAX } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { firstExpiryMs } from '../rules/next-deadline.ts';
 import { FEW_ENDS } from '../rules/remembering/drop-records.ts';
@@ -43,7 +43,7 @@ export function memoryOf(state: ShardState, queue: QueueState): QueueMemory {
     streams: isStream ? messages.memoryBytes : 0,
     histories: listBytes(history),
     states: windowBytes(tracking?.ends) + windowBytes(tracking?.attempts),
-    results: listBytes(results),
+    results: listBytes(results) + piecesBytes(results),
     ids: windowBytes(idWindow) + windowBytes(tracking?.cancels) + (queuedIds?.memoryBytes ?? 0),
   };
 }
@@ -51,6 +51,10 @@ export function memoryOf(state: ShardState, queue: QueueState): QueueMemory {
 /** Empty lists and windows count as 0, because nothing can be dropped from them. */
 const listBytes = (list: QueueState | undefined): number =>
   list?.messages.ready ? list.messages.memoryBytes + (list.queuedIds?.memoryBytes ?? 0) : 0;
+/** Memory has the address of each piece of a large body. This estimate includes a share of the list of these addresses. */
+const PIECE_MEMORY_BYTES = 128;
+const piecesBytes = (list: QueueState | undefined): number =>
+  Math.floor((list?.messages.readyBytes ?? 0) / PIECE_BYTES_MAX) * PIECE_MEMORY_BYTES;
 const windowBytes = (ids: IdWindow | undefined): number => (ids && ids.end > ids.start ? ids.memoryBytes : 0);
 
 /** The number of records after the first one that a cut drops: up to a page, and up to a quarter of them. */

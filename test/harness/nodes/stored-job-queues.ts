@@ -1,5 +1,4 @@
 import { connect, PermanentError } from '../../../src/client/client.ts';
-import { RESULT_BYTES_MAX } from '../../../src/message/dropped-result.ts';
 import { eventually } from '../waiting.ts';
 import { open } from './stored-data.ts';
 import { WITHOUT_READERS } from './stored-readers.ts';
@@ -31,10 +30,10 @@ export async function storeJobQueue(cluster: ServerCluster): Promise<void> {
 /** Stores a job whose result was dropped, and one that is running after its first step. Returns a function that stops their worker. */
 export async function storeRunningJob(cluster: ServerCluster): Promise<() => Promise<unknown>> {
   const client = await connect(`127.0.0.1:${cluster.nodes[0]!.grpc}`, { onError() {} });
-  const jobs = await client.jobs<string, string>('debits', { attempts: 1 });
+  const jobs = await client.jobs<string, unknown>('debits', { attempts: 1 });
   let isRunning = false;
   jobs.work(async (data, { step }) => {
-    if (data === 'large') return 'x'.repeat(RESULT_BYTES_MAX + 1);
+    if (data === 'large') return new Map([['JSON', 'cannot hold this']]);
     await step('debit', () => 'by the first worker');
     isRunning = true;
     return new Promise(() => {});

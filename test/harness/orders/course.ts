@@ -1,7 +1,7 @@
 import { delay, nowMs } from '../waiting.ts';
 import type { Account, Bank } from './bank.ts';
 import { isLiving, type Operator, type State } from './operator.ts';
-import { isSerializable, isStorable, LONG, type Order, type Setup, stepsBefore } from './order.ts';
+import { isSerializable, LONG, type Order, type Setup, stepsBefore } from './order.ts';
 import type { Shop } from './shop.ts';
 
 /** The promises of `docs/use/life-of-a-job.md`, and that about second runs. */
@@ -273,7 +273,7 @@ export class Course {
   }
 
   #isStorable(id: string): boolean {
-    return id !== this.#id || isStorable(this.order.value, this.#world.setup);
+    return id !== this.#id || isSerializable(this.order.value);
   }
 
   #hasRun(id: string): boolean {

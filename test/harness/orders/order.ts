@@ -10,12 +10,8 @@ export const QUEUES = ['jobs', 'slow', 'plain', 'rescued'] as const;
 export const SETUPS = ['celery', 'quorum', 'locked-out', 'redis', 'no-results', 'jobs'] as const;
 export type Setup = (typeof SETUPS)[number];
 
-/** Whether the result backend of Celery can store a value. */
-export const isStorable = (value: Order['value'], setup: Setup): boolean =>
-  value === '100 kB' ? setup === 'redis' : !['cyclic', 'Map', 'Response'].includes(value);
-
-/** Whether JSON can hold a value, so that a next step can get it, and a dead letter keep it. */
-export const isSerializable = (value: Order['value']): boolean => isStorable(value, 'redis');
+/** Whether JSON can hold a value, so that a result backend can store it, a next step get it, and a dead letter keep it. */
+export const isSerializable = (value: Order['value']): boolean => !['cyclic', 'Map', 'Response'].includes(value);
 
 const PATIENCE_SECONDS = 2;
 
@@ -121,7 +117,8 @@ export function drawOrder(random: Random, name: string, setup: Setup, only = /./
   const pauseMs = random.integer(0, 1_500);
   const value = pick(
     random,
-    VALUES.filter(one => !isInHeader || isStorable(one, setup)),
+    // Only the worker that reaches its results can store a large one.
+    VALUES.filter(one => (!isInHeader || isSerializable(one)) && (one !== '100 kB' || setup !== 'locked-out')),
   );
   if (isRefused) {
     // The second task of a header is refused after the first one was sent.

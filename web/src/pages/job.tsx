@@ -26,7 +26,7 @@ export function JobPage({ vhost, queue, id }: JobProps) {
   const { data: work, error: workError } = useWorkQueue(vhost, queue);
   const isTracked = work?.tracked === true && id !== NO_ID;
   const path =
-    `${at('warren/messages/:vhost/:id', vhost, id)}?attempts=true&queue=${encodeURIComponent(queue)}` as const;
+    `${at('warren/messages/:vhost/:id', vhost, id)}?attempts=true&short_result=true&queue=${encodeURIComponent(queue)}` as const;
   const { data: known, error, reload } = usePolled(isTracked ? path : undefined);
   const states = known?.states ?? [];
   const [status] = states;

@@ -24,7 +24,7 @@ interface JobProps {
 
 /** The states of a message in the queues of a virtual host that track their messages. */
 export const useStates = (vhost: string, id: string): Polled<JobStates> =>
-  usePolled(`${at('warren/messages/:vhost/:id', vhost, id)}?attempts=true`);
+  usePolled(`${at('warren/messages/:vhost/:id', vhost, id)}?attempts=true&short_result=true`);
 
 /** The page of a job of which only the id is known. The page searches all queues of the virtual host for the job. */
 export function TimelinePage({ vhost, id }: JobProps) {

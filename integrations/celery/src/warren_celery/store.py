@@ -6,8 +6,9 @@ from typing import Any, NamedTuple
 
 from .api import Api, NoResults, WarrenError, path_of, reason_of
 
-# Limits of the broker.
-RESULT_BYTES_MAX = 64 * 1024
+# Every node stores a result of this size, whatever its settings and its release.
+SMALL_RESULT_BYTES = 64 * 1024
+# The limit of the broker for one request.
 IDS_MAX = 1000
 
 
@@ -60,6 +61,10 @@ class Store:
     def kept_seconds(self) -> float:
         """The time for which the queue keeps a result."""
         return float(self._ask("POST", self._path(), {"ids": []})["kept_ms"] / 1000)
+
+    def bytes_max(self) -> int:
+        """The size of the largest result that the queue stores at present."""
+        return int(self._ask("POST", self._path(), {"ids": []}).get("bytes_max", SMALL_RESULT_BYTES))
 
     def _path(self, *key: str) -> str:
         return path_of("warren", "results", self._api.address.vhost, self._queue, *key)

@@ -89,11 +89,12 @@ const storedMessage = ({
 /** Returns the handler of one call. It stores the messages of each request, and answers when they are stored. */
 export function storeMessages(management: Management) {
   const storer = management.stored.storer();
+  const stateStorer = management.stored.jobStateStorer();
   return async (request: StoreMessagesRequest): Promise<Ended> => {
     const { vhost, queue, exchange, deadLetters, messages, knownIds, jobStates, setByOperator: set } = request;
     const hasJobStates = jobStates !== undefined;
     if (hasJobStates) {
-      const states = await management.stored.storeJobStates(vhost, queue, jobStates);
+      const states = await stateStorer.store(vhost, queue, jobStates);
       if (!states.ok) return { ok: false, error: fromBrokerError(states.error) };
     }
     const record = set && management.topology.queue(vhost, queue);

@@ -1,6 +1,7 @@
 import { connectionId } from '../../../admin/lists/connection-id.ts';
 import { BROWSED_BODY_BYTES_MAX } from '../../../admin/messages/messages.ts';
 import { bodyBytesOf, parseMessagePosition, positionText } from '../../../admin/messages/queued-message.ts';
+import { decodedResult } from '../../../admin/messages/result-pieces.ts';
 import type { SessionAccess } from '../../../broker/access/session-access.ts';
 import { type QueuedMessageRow, queuedStateOf } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
@@ -237,7 +238,7 @@ export function messageJson(row: QueuedMessageRow, truncate: number) {
     ...payloadJson(Buffer.from(shown), shown.length < bodyBytes),
     expires_at: expiresMs && Math.round(expiresMs),
     stored_at: cameMs && Math.round(cameMs),
-    job: status && stateJson({ ...status, result }, truncate),
+    job: status && stateJson({ ...status, result: result && decodedResult(result) }, truncate),
   } as const;
 }
 

@@ -7,7 +7,7 @@ import { action, type Call, type HttpResponse, NO_CONTENT } from '../requests/en
 import { toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { stateJson } from '../rows/message-state.ts';
-import { beginWait, readStates } from './message-states.ts';
+import { beginWait, readStates, withAskedResults } from './message-states.ts';
 
 /** The maximum number of queues that a request without a name watches. */
 const QUEUES_MAX = 20;
@@ -24,13 +24,18 @@ const HEADERS = {
   'x-accel-buffering': 'no',
 };
 
+async function readWhole(call: Call) {
+  const states = await readStates(call);
+  return states.ok ? withAskedResults(call, states.value) : states;
+}
+
 /** Sends the state of a message now and after each change, as server-sent events. The answer ends with the message. */
 async function messageEvents(call: Call): Promise<HttpResponse<ReturnType<typeof stateJson>>> {
   if (call.headers['last-event-id'] === END) return NO_CONTENT;
   // The wait begins first, so that it also ends if the node loses its place during the first read.
   const wait = beginWait(call);
   try {
-    const states = orRefuse(await readStates(call));
+    const states = orRefuse(await readWhole(call));
     const { length } = states.asked;
     if (length === 0) throw notFound('queue with x-track that this user can read');
     if (length > QUEUES_MAX) throw badRequest(`${length} queues track their messages: name one with ?queue=`);
@@ -67,7 +72,7 @@ async function* eventsOf(call: Call, first: MessageStates, wait: Wait): AsyncGen
         if (call.query.queue === undefined && states.found.length === 0) wait.tell();
       }
       if (!mayGoOn(call, states)) return;
-      const next = await readStates(call);
+      const next = await readWhole(call);
       if (next.ok) states = next.value;
       else if (next.error.code === 'unavailable') watch.missed();
       else return;

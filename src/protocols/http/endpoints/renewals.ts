@@ -5,7 +5,6 @@
 
 import { CONTENT_TYPE_BYTES_MAX } from '../../../broker/operators/message-status.ts';
 import type { BrokerSession, LeasedSettle, Renewal } from '../../../broker/port/broker.ts';
-import { oversizedResult } from '../../../message/dropped-result.ts';
 import { failureReason } from '../../../message/failure-reason.ts';
 import { leaseIdOf } from '../../../message/job-lease.ts';
 import { encodeProperties } from '../../../message/properties.ts';
@@ -55,12 +54,11 @@ function endingOf({
     throw badRequest(`content_type has more than ${CONTENT_TYPE_BYTES_MAX} bytes`);
   if (outcome === undefined) return undefined;
   const body = result === undefined ? undefined : bytesOfBase64(result);
-  const dropped = oversizedResult(body?.length ?? 0);
-  const reason = dropped ?? failureReason(given);
+  const reason = failureReason(given);
   return {
     how: OUTCOMES[outcome],
     failure: reason === undefined ? undefined : { reason, stackTrace: stackTraceOf(trace) },
-    result: body && !dropped ? { properties: encodeProperties({ contentType }), body } : undefined,
+    result: body && { properties: encodeProperties({ contentType }), body },
   };
 }
 

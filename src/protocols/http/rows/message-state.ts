@@ -1,6 +1,8 @@
 import type { QueueStatus } from '../../../admin/messages/message-states.ts';
+import type { ReadResult } from '../../../admin/messages/result-pieces.ts';
 import { STATE_NAMES } from '../../../admin/messages/state-names.ts';
-import type { FailedAttemptView, MessageResult } from '../../../broker/operators/message-status.ts';
+import type { FailedAttemptView } from '../../../broker/operators/message-status.ts';
+import { LISTED_RESULT_BYTES } from '../../../message/dropped-result.ts';
 import { celeryResultOf } from '../../../message/job-name.ts';
 import { payloadJson, progressJson } from './message-row.ts';
 
@@ -18,12 +20,17 @@ const attemptJson = ({ queue, atMs, tookMs, worker, reason }: FailedAttemptView)
   reason,
 });
 
-function resultJson({ contentType, body, isCut = false }: MessageResult, truncate: number) {
-  const bytes = Buffer.from(body, 'base64');
+function resultJson({ contentType, body, isCut = false }: ReadResult, truncate: number) {
+  const isTruncated = isCut || body.length > truncate;
+  const summary = celeryResultOf(
+    body.toString('utf8', 0, LISTED_RESULT_BYTES),
+    isCut || body.length > LISTED_RESULT_BYTES,
+  );
   return {
     content_type: contentType,
-    ...payloadJson(bytes.subarray(0, truncate), isCut || bytes.length > truncate),
-    summary: celeryResultOf(bytes.toString(), isCut)?.slice(0, Math.min(truncate, SUMMARY_LENGTH_MAX)),
+    ...payloadJson(body.subarray(0, truncate), isTruncated),
+    truncated: isTruncated || undefined,
+    summary: summary?.slice(0, Math.min(truncate, SUMMARY_LENGTH_MAX)),
   };
 }
 

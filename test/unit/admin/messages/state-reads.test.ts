@@ -88,7 +88,7 @@ it('shows the percentage that belongs to the value of a progress', async () => {
 it('shows the next job with an id if that has removed the result of the last one', async () => {
   await give('the report');
   await settle('settle');
-  expect((await read()).found).toMatchObject([{ state: 'done', result: { body: btoa('the report') } }]);
+  expect((await read()).found).toMatchObject([{ state: 'done', result: { body: Buffer.from('the report') } }]);
   expect((await read(publish)).found).toMatchObject([{ state: 'running' }]);
 });
 

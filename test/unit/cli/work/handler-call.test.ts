@@ -15,7 +15,7 @@ async function answerTo(jobBytes: number, respond: (handler: Socket, sidecar: So
   if (!opened.ok) throw new Error(opened.error);
   onTestFinished(() => void handler.destroy());
   handler.on('error', () => {}).once('data', () => respond(handler.pause(), opened.value));
-  return post(opened.value, address.value, { 'content-length': `${jobBytes}` }, new Uint8Array(jobBytes));
+  return post(opened.value, address.value, { 'content-length': `${jobBytes}` }, new Uint8Array(jobBytes), 1_000);
 }
 
 const WITH_LENGTH = 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n';

@@ -48,6 +48,9 @@ export function JobDetails({ status, message }: DetailsProps) {
       {status?.result !== undefined && status.state === 'done' && (
         <Part title="Result">
           <Text>{resultText(status.result)}</Text>
+          {status.result.truncated && (
+            <p class="note">These are the first 64 KiB. The client and the HTTP API return the whole result.</p>
+          )}
         </Part>
       )}
       {message !== undefined && <Data of={message} />}

@@ -1,5 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import { changedMessages } from '../../../../../src/admin/collect/leader-answers.ts';
+import { KeptResults } from '../../../../../src/admin/messages/kept-results.ts';
 import { MessageWatches } from '../../../../../src/admin/messages/message-watches.ts';
 import { StateReads } from '../../../../../src/admin/messages/state-reads.ts';
 import { Waits } from '../../../../../src/admin/messages/waits.ts';
@@ -42,6 +43,7 @@ function newManagement(): object {
     topology: gateway.topology,
     accessOf: (of: Identity, vhost: string) => new SessionAccess({ identity: of, vhost }, gateway),
     states: new StateReads(deps),
+    results: new KeptResults(deps),
     watches: new MessageWatches(deps),
   };
 }

@@ -1,9 +1,13 @@
 import { expect, it } from 'vitest';
 import type { Digest } from '../../../../../src/lib/digest.ts';
+import { VERSIONS } from '../../../../../src/lib/versions.ts';
 import { ResultMode, TRACKED_ID } from '../../../../../src/message/message-block.ts';
 import { writeCommand, writeContinue } from '../../../../../src/queue/commands/command-table.ts';
-import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
+import { writeAssembledEnqueue, writeEnqueue, writePiece } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
+import { PIECE_BYTES_MAX } from '../../../../../src/queue/commands/limits.ts';
+import { ShardMachine } from '../../../../../src/queue/shard-machine.ts';
+import { ShardState } from '../../../../../src/queue/state/shard-state.ts';
 import { checkInvariants } from '../../../../harness/queue/invariants.ts';
 import {
   ALICE,
@@ -62,6 +66,28 @@ it.each([
   driver.waitedMs += HOUR_MS - 30_000;
   driver.lead(writeContinue);
   expect(short()).toEqual([]);
+});
+
+it.each([
+  [VERSIONS.v1_1_0, REFUSED, undefined],
+  [VERSIONS.v2_0_0, [], 3],
+])('at version %i, answers a result in pieces with %j', (version, refusals, pieces) => {
+  const driver = new ShardDriver();
+  driver.machine = new ShardMachine(new ShardState(version));
+  driver.run(ALICE, declare(QUEUE, { track: { ms: HOUR_MS, idsMax: 10 } }), send(1));
+  // The second result takes the place of the first.
+  for (const upload of [1, 2]) {
+    for (let i = 0; i < 2; i++) driver.run(ALICE, out => writePiece(out, upload, new Uint8Array(PIECE_BYTES_MAX)));
+    const head = { ...withId(1), body: [], resultOf: { consumer: 0, number: ResultMode.ofMessage } };
+    expect(outcomes(driver.run(ALICE, out => writeAssembledEnqueue(out, [QUEUE], upload, head)))).toEqual(refusals);
+    driver.restore();
+    checkInvariants(driver.machine);
+  }
+  expect(driver.machine.resultOf(QUEUE, idOf(1))?.body.pieces?.length).toBe(pieces);
+  driver.waitedMs += 2 * HOUR_MS;
+  driver.lead(writeContinue);
+  expect(versions(driver, 1)).toEqual([undefined]);
+  checkInvariants(driver.machine);
 });
 
 it('stores a result under an id without a message, and gives each write a new version', () => {
