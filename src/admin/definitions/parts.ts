@@ -7,7 +7,7 @@ export const PART_LENGTH_MAX = 128 * 1024;
 /** The maximum length of a document that is imported at once. Clients send longer ones in parts. */
 export const IMPORT_LENGTH_MAX = 1024 * 1024;
 
-/** A field of parts. If it is true, a later part may have further policies. Earlier releases and RabbitMQ ignore it. */
+/** A field of parts. If it is true, a later part may have further policies. RabbitMQ ignores it. */
 export const POLICIES_FOLLOW = 'policies_follow';
 const AMONG_POLICIES: readonly Section[] = ['parameters', 'global_parameters', 'additive_policies', 'policies'];
 

@@ -23,7 +23,7 @@ import { ignoredVariables } from '../../node/config/ignored-variables.ts';
 import { configOfInstance, INSTANCES_MAX } from '../../node/config/instance.ts';
 import { withoutAbsentAuthority } from '../../node/config/pod-variables.ts';
 import { type ConvertedConf, convertRabbitmqConf, keyOf } from '../../node/config/rabbitmq-conf.ts';
-import { fileVariable } from '../../node/config/secret-files.ts';
+import { fileVariable, withoutLastLines } from '../../node/config/secret-files.ts';
 import { readTextFile, WrongInput } from '../../node/config/text-input.ts';
 import { parseZone, ZONE_OPTION } from '../../node/config/zone-option.ts';
 import { usableBytes } from '../../node/health/process-memory.ts';
@@ -305,7 +305,7 @@ function withPassword(config: Config): ConfigResult {
   const fail = (what: string): ConfigResult => failed(`"defaultPasswordFile" ${path} ${what}`);
   const input = readTextFile(path);
   if (!input.ok) return fail(input.error);
-  const defaultPassword = input.value.replace(/[\r\n]\s*$/, '');
+  const defaultPassword = withoutLastLines(input.value);
   if (defaultPassword === '') return fail('is empty');
   if (/[\r\n]/.test(defaultPassword)) return fail('has several lines; it must hold the password alone');
   return succeeded({ ...config, defaultPassword });

@@ -102,7 +102,7 @@ export class Peers {
     if (!this.#clock.isIdle) this.timestamp(message.to, lane);
   }
 
-  /** Returns the round trips on the present link; undefined for a standby, and for a node of an earlier release. */
+  /** Returns the round trips on the present link; undefined without a link, and for a standby. */
   roundTrips(node: NodeId): RoundTrips | undefined {
     return this.#byNode.get(node)?.roundTrips;
   }

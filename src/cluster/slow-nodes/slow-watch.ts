@@ -114,7 +114,7 @@ export class SlowWatch {
     const measured = this.#endSecond(nowMs, nodes);
     this.#reports.set(self, { ...measured, verdict: this.#own?.cause });
     const verdict = isReplicated ? this.#judgement.judge(nowMs, this.#reports) : undefined;
-    // A node of an earlier release would give the leaders back at once.
+    // A standby measures no round trips, so it decides nothing.
     this.#decided(nodes.every(node => peers.roundTrips(node) !== undefined) ? verdict : undefined);
     const report = { ...measured, verdict: this.#own?.cause };
     this.#reports.set(self, report);

@@ -9,7 +9,7 @@ import {
   withoutLineBreak,
 } from './environment.ts';
 import type { Option, OptionValue } from './option-kinds.ts';
-import { fileVariable, mayBeFile, readVariableFile } from './secret-files.ts';
+import { fileVariable, mayBeFile, readVariableFile, withoutLastLines } from './secret-files.ts';
 
 /** Variables of RabbitMQ's container image, which existing compose files set. Those of Warren have priority. */
 const RABBITMQ_VARIABLES: Readonly<Record<string, string>> = {
@@ -102,7 +102,7 @@ function givenValue(
     ? succeeded(given)
     : text === undefined
       ? succeeded(withoutLineBreak(given))
-      : variableText(variable, text);
+      : variableText(variable, inFile.value === undefined ? text : withoutLastLines(text));
   if (!read.ok) return read;
   const value = option.parse(read.value);
   if (value === undefined) {

@@ -13,6 +13,9 @@ export const mayBeFile = ({ path, isSecret, isUrl }: Option): boolean =>
 export const fileVariablesOf = (options: readonly Option[]): string[] =>
   options.filter(mayBeFile).map(({ path }) => fileVariable(environmentName(path)));
 
+/** Editors leave line breaks and blank lines at the end of a file. */
+export const withoutLastLines = (text: string): string => text.replace(/[\r\n]\s*$/, '');
+
 /** Returns the contents of the file that stands for this variable. Undefined if the environment names none. */
 export function readVariableFile(name: string, environment: Environment): Result<string | undefined, string> {
   const variable = fileVariable(name);

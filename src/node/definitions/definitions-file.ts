@@ -10,7 +10,7 @@ import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { Config } from '../config/config.ts';
 import { type Environment, withoutLineBreak } from '../config/environment.ts';
 import { parseJsonInput } from '../config/json-input.ts';
-import { readVariableFile } from '../config/secret-files.ts';
+import { readVariableFile, withoutLastLines } from '../config/secret-files.ts';
 import { readTextFile } from '../config/text-input.ts';
 
 type Document = Readonly<Record<string, unknown>>;
@@ -72,7 +72,8 @@ export function readDefinitionsFile(
     // The variable has priority, because start scripts fill it from a file that they name in the same way.
     const inFile = environment[variable] ? succeeded(undefined) : readVariableFile(variable, environment);
     if (!inFile.ok) return refused(`${path} needs the password of user '${name}': ${inFile.error}`);
-    const password = withoutLineBreak(inFile.value ?? environment[variable] ?? '');
+    const password =
+      inFile.value === undefined ? withoutLineBreak(environment[variable] ?? '') : withoutLastLines(inFile.value);
     if (password === '') return refused(`${path} needs the password of user '${name}' in the variable ${variable}`);
     for (const entry of entries) {
       delete entry.password_hash;
