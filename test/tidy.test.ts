@@ -44,6 +44,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'src/protocols/socket',
   ],
   'src/protocols/grpc': [
+    'node:buffer',
     'src/lib',
     'src/http-api',
     'src/message',
@@ -223,6 +224,7 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
   'src/protocols/amqp': ['node:net', 'node:crypto'],
   'src/protocols/amqp10': [],
   'src/protocols/grpc': [
+    'node:buffer',
     'node:net',
     'node:http2',
     'node:fs',

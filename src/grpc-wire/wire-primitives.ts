@@ -201,6 +201,6 @@ export class WireReader {
   #stringTo(end: number): string {
     const start = this.#at;
     this.#at = end;
-    return shortText(this.#bytes, start, end) ?? getTextEncoding().decodeUtf8(this.#bytes.subarray(start, end));
+    return shortText(this.#bytes, start, end) ?? getTextEncoding().decodeUtf8(this.#bytes.subarray(start, end), true);
   }
 }

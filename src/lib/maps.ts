@@ -11,3 +11,9 @@ export function mergeByKey<Value>(
   }
   return [...found.values()];
 }
+
+/** Sets a property whose name comes from outside. Assigning to `__proto__` would replace the object's prototype instead. */
+export function setOwn<Value>(record: Record<string, Value>, name: string, value: Value): void {
+  if (name !== '__proto__') record[name] = value;
+  else Object.defineProperty(record, name, { value, writable: true, enumerable: true, configurable: true });
+}

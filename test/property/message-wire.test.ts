@@ -28,8 +28,6 @@ import {
 import { WireReader, WireWriter } from '../../src/grpc-wire/wire-primitives.ts';
 import { runs } from '../harness/runs.ts';
 
-// From 2.12 on, the library refuses strings with invalid UTF-8, which released nodes accept. These tests notice such an update.
-
 const RUNS = { numRuns: runs(200) };
 const DEPTH_MAX = 5;
 

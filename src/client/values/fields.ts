@@ -1,5 +1,6 @@
 import type { FieldValue as WireValue } from '../../gen/warren/v1/message_pb.ts';
 import { newFieldValue } from '../../grpc-wire/message-wire.ts';
+import { setOwn } from '../../lib/maps.ts';
 import { bytesIn, hidesContent, isError } from './bodies.ts';
 import { classOf, date, described, record } from './checks.ts';
 import { invalid, messageOf } from './errors.ts';
@@ -16,15 +17,14 @@ export function toFields(values: Readonly<Record<string, Value | undefined>>, de
   const fields: Record<string, WireValue> = {};
   for (const name of Object.keys(values)) {
     const value = values[name];
-    if (name === '__proto__') throw invalid(`no header or argument can have the name '${name}'`);
-    if (value !== undefined) fields[name] = newFieldValue(toWire(name, value, depth));
+    if (value !== undefined) setOwn(fields, name, newFieldValue(toWire(name, value, depth)));
   }
   return fields;
 }
 
 export function fromFields(fields: Readonly<Record<string, WireValue>>): Record<string, Value> {
   const values: Record<string, Value> = {};
-  for (const name of Object.keys(fields)) values[name] = fromWire(fields[name]!.value);
+  for (const name of Object.keys(fields)) setOwn(values, name, fromWire(fields[name]!.value));
   return values;
 }
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { Client, type Entry, ResultCodeError, type SearchOptions, SearchReference, SearchResponse } from 'ldapts';
+import { Client, type Entry, ResultCodeError, type SearchOptions } from 'ldapts';
 import type { DirectoryEntry } from '../../broker/access/directory/entry.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
@@ -40,20 +40,6 @@ export const resultCode = (error: unknown): number | undefined =>
   error instanceof ResultCodeError ? error.code : undefined;
 
 /**
- * The library ends a search at an empty page, although RFC 2696 lets such a page have a cookie, and it shows no cookies to its callers.
- * It continues after a page with a reference, so each page gets an empty one.
- */
-function continueAfterEmptyPages(client: Client): void {
-  const inner = client as unknown as { _send(request: unknown): Promise<unknown> };
-  const send = inner._send.bind(client);
-  inner._send = async request => {
-    const page = await send(request);
-    if (page instanceof SearchResponse) page.searchReferences.push(new SearchReference({ messageId: page.messageId }));
-    return page;
-  };
-}
-
-/**
  * One connection to an LDAP server. The library replaces a lost connection with one that has no TLS and no login, and would send the
  * next password over it. This class therefore gives it only one socket.
  */
@@ -79,7 +65,6 @@ export class DirectoryConnection {
     this.#clock = clock;
     this.#answeredMs = clock.monotonicMs();
     this.#client = new Client({ url: 'ldap://directory', createConnection: () => this.#handOver() });
-    continueAfterEmptyPages(this.#client);
     this.opened = this.#open();
   }
 

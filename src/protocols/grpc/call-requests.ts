@@ -295,24 +295,23 @@ export class CallRequests<Request> {
   /** Undefined: the request was refused, or waits for room. */
   #decoded(plain: Uint8Array, wasCompressed: boolean): Request | undefined {
     const shape = plain.length > COUNTED_BYTES ? this.#shapeOf(plain) : { values: 0 };
-    if (shape === undefined || 'excess' in shape) return this.#undecodable(shape);
+    if (shape === undefined || !('values' in shape)) return this.#undecodable(shape);
     const valueBytes = shape.values > FREE_VALUES ? shape.values * VALUE_BYTES : 0;
     const neededBytes = Math.min(plain.length + valueBytes, this.#deps.requestBytesMax);
     if ((wasCompressed || valueBytes > 0) && !this.#hasRoomFor(neededBytes)) return undefined;
-    return attempt(() => this.#decode(plain)) ?? this.#undecodable(this.#shapeOf(plain));
+    return attempt(() => this.#decode(plain)) ?? this.#undecodable(this.#shapeOf(plain, true));
   }
 
-  #shapeOf(plain: Uint8Array): RequestShape | undefined {
+  #shapeOf(plain: Uint8Array, checksStrings = false): RequestShape | undefined {
     const valuesMax = Math.max(VALUES_MAX, Math.floor(this.#deps.requestBytesMax / VALUE_BYTES));
-    return this.#type === undefined ? { values: 0 } : shapeOf(this.#type, plain, valuesMax);
+    return this.#type === undefined ? { values: 0 } : shapeOf(this.#type, plain, valuesMax, checksStrings);
   }
 
   #undecodable(shape: RequestShape | undefined): undefined {
-    this.#receiver.fail(
-      shape !== undefined && 'excess' in shape
-        ? callError(status.RESOURCE_EXHAUSTED, 'TOO_LARGE', shape.excess)
-        : callError(status.INTERNAL, 'INVALID', 'a request cannot be decoded'),
-    );
+    if (shape === undefined || 'values' in shape)
+      this.#receiver.fail(callError(status.INTERNAL, 'INVALID', 'a request cannot be decoded'));
+    else if ('fault' in shape) this.#receiver.fail(callError(status.INVALID_ARGUMENT, 'INVALID', shape.fault));
+    else this.#receiver.fail(callError(status.RESOURCE_EXHAUSTED, 'TOO_LARGE', shape.excess));
   }
 
   /** The words are those of grpc-js. */

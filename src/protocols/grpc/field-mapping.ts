@@ -4,6 +4,7 @@ import { checkTable } from '../../broker/records/field-table-codec.ts';
 import type { FieldValue as WireValue } from '../../gen/warren/v1/message_pb.ts';
 import { newFieldValue } from '../../grpc-wire/message-wire.ts';
 import { unreachable } from '../../lib/assert.ts';
+import { setOwn } from '../../lib/maps.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 
 type WireFields = Readonly<Record<string, WireValue>>;
@@ -33,7 +34,7 @@ export function toFieldTable(fields: WireFields): Result<FieldTable> {
 
 export function fromFieldTable(table: FieldTable): Record<string, WireValue> {
   const fields: Record<string, WireValue> = {};
-  for (const [name, value] of table) fields[name] = newFieldValue(fromValue(value));
+  for (const [name, value] of table) setOwn(fields, name, newFieldValue(fromValue(value)));
   return fields;
 }
 

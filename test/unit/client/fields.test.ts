@@ -24,3 +24,8 @@ it('leaves out what is undefined, and refuses what no header can be', () => {
   expect(() => toFields({ bad: (() => 1) as never })).toThrow(WarrenError);
   expect(() => toFields({ bad: new Date(Number.NaN) })).toThrow("'bad' is before 1970, or is an invalid date");
 });
+
+it('keeps a header with the name __proto__ like any other', () => {
+  const headers = fromFields(toFields(JSON.parse('{"__proto__":{"admin":true}}')));
+  expect([JSON.stringify(headers), headers.admin]).toEqual(['{"__proto__":{"admin":true}}', undefined]);
+});

@@ -11,7 +11,7 @@ import { propertyCodec } from '../../../harness/clients/property-codec.ts';
 
 const mapping = new PropertyMapping(propertyCodec);
 
-const keyArb = fc.string({ minLength: 1, maxLength: 10 }).filter(key => key !== '__proto__');
+const keyArb = fc.oneof(fc.string({ minLength: 1, maxLength: 10 }), fc.constant('__proto__'));
 const leafArb: fc.Arbitrary<FieldValue> = fc.oneof(
   fc.constant({ type: 'void' as const }),
   fc.record({ type: fc.constant('boolean' as const), value: fc.boolean() }),
