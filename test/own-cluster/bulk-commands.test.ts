@@ -76,10 +76,8 @@ it('deletes delayed jobs by time only if their state is named, and shows the tim
 });
 
 it.each([
-  ['--text', ''],
   ['--where', '@id='],
   ['--key', ''],
-  ['--text', 'a', '--text', ''],
 ])('deletes nothing for the empty text in %j %j', async (...filter) => {
   channel.sendToQueue('jobs', Buffer.from('a'));
   await channel.waitForConfirms();
@@ -89,6 +87,17 @@ it.each([
 
 it('warns of a time in the future, also without waiting', async () => {
   expect((await messages('delete', 'jobs', '--until', '2999-01-01', '--no-wait')).error).toContain('in the future');
+});
+
+it('refuses an empty text, which every message contains', async () => {
+  for (const words of [
+    ['delete', 'jobs', '--text', 'a'],
+    ['move', 'jobs', 'aside'],
+  ])
+    expect(await messages(...words, '--text', '')).toMatchObject({
+      code: 1,
+      error: expect.stringContaining("'text' is empty"),
+    });
 });
 
 it('drops no repeated option silently, and deletes only what all values name', async () => {

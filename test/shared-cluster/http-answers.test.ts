@@ -1,7 +1,11 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { COMMAND_LISTS } from '../../src/admin/command-lists.ts';
 import type { Answers } from '../../src/http-api/answers.ts';
+import type { Method } from '../../src/http-api/paths.ts';
+import { ENDPOINTS } from '../../src/protocols/http/endpoints.ts';
 import type { AnswerSchemas, Schema } from '../../src/protocols/http/open-api.ts';
+import { OWN_ROUTES } from '../../src/protocols/http/own-routes.ts';
+import { QUERY_PARAMETERS } from '../../src/protocols/http/query-parameters.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { answerValidator } from '../harness/clients/http-contract.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -61,7 +65,7 @@ const BODY = {
   ...{ count: 1, text: 'x', to: 'spare', ackmode: 'ack_requeue_true', encoding: 'auto' },
   ...{ uri: URI, value: { every: '7d' } },
 };
-const QUERY = 'attempts=true&results=true&counted=true&all=true&memory=true&depth=3&rest=1';
+const QUERY = 'attempts=true&results=true&counted=true&all=true&states=true&memory=true&depth=3&rest=1';
 const SAMPLES = ['lengths', 'msg_rates', 'node_stats'].map(name => `${name}_age=60&${name}_incr=5`).join('&');
 
 const OTHER_NAMES: { [Route in keyof Answers]?: Record<string, string> } = {
@@ -79,6 +83,8 @@ const OTHER_NAMES: { [Route in keyof Answers]?: Record<string, string> } = {
 const OTHER_BODIES: { [Route in keyof Answers]?: object } = {
   'POST warren/queues/:vhost/:queue/dry-run': { operation: 'retry' },
   'POST warren/job-queues/:vhost/:queue/retry': { state: 'failed', request_id: 'one' },
+  'DELETE warren/delays/:vhost/:exchange': {},
+  'DELETE warren/dead-letters/:vhost': {},
   'POST warren/leases/:vhost': { deliveries: [] },
   'POST warren/delete-queues/:vhost': { queues: ['unused'] },
   'POST warren/queues/:vhost/:queue/reject': { positions: ['99'] },
@@ -90,6 +96,21 @@ const NOT_ASKED = /take-over|recover-shard|explain-token|\/secret|\/sessions|str
 let cluster: RunningCluster;
 let http: HttpTestClient;
 const refusals: string[] = [];
+
+/** Warren's own routes refuse the fields and parameters that they do not know. */
+function knownPart(route: string, body: object, query: string): [body: object, query: string] {
+  const [method, path] = route.split(' ') as [Method, string];
+  if (!OWN_ROUTES.test(path)) return [body, query];
+  const fields =
+    path === 'warren/cli/changes'
+      ? { kind: 0, vhost: 0 }
+      : (ENDPOINTS[`/${path}`]?.[method]?.body?.schema.properties ?? {});
+  const parameters = [...new URLSearchParams(query)].filter(([name]) => name in (QUERY_PARAMETERS[route] ?? {}));
+  return [
+    Object.fromEntries(Object.entries(body).filter(([name]) => Object.hasOwn(fields as object, name))),
+    `${new URLSearchParams(parameters)}`,
+  ];
+}
 
 async function ask(route: string, body: object, query = ''): Promise<unknown> {
   const given = { ...names, ...OTHER_NAMES[route as keyof Answers] };
@@ -113,7 +134,7 @@ async function fillVhost(): Promise<void> {
   await ask('PUT topic-permissions/:vhost/:user', { exchange: 'in', write: '.*', read: '.*' });
   await ask('PUT vhost-limits/:vhost/max-queues', { value: 100 });
   await ask('PUT warren/shared-limits/:vhost/:name', { at_once: 1 });
-  await ask('PUT warren/results/:vhost/:queue/:id', MESSAGE);
+  await ask('PUT warren/results/:vhost/:queue/:id', { payload: 'x' });
   expect(refusals).toEqual([]);
   // The request to suspend a client has an answer only if another client has its name.
   const [client] = await Promise.all([0, 1].map(() => cluster.connect('guest', { vhost, name: 'worker' })));
@@ -129,7 +150,9 @@ async function fillVhost(): Promise<void> {
   await expect.poll(consumer).toBeDefined();
   const { name, connection_name: connection } = (await consumer())!.channel_details;
   Object.assign(names, { channel: name, connection, port: `${cluster.ports[0]!.amqp}` });
-  OTHER_NAMES['GET warren/jobs/:id'] = (await ask('POST warren/purge-queues/:vhost', BODY)) as { id: string };
+  OTHER_NAMES['GET warren/jobs/:id'] = (await ask('POST warren/purge-queues/:vhost', { queues: ['spare'] })) as {
+    id: string;
+  };
 }
 
 afterAll(() => cluster.stop());
@@ -152,7 +175,8 @@ it('answers each route as its OpenAPI document says', async () => {
     faults.push(...faultsOf('GET warren/cli/lists/:list', await ask(`GET warren/cli/lists/${list}`, {})));
   for (const route of Object.keys(routes).filter(one => !NOT_ASKED.test(one))) {
     const body = /definitions|configuration/.test(route) ? {} : (OTHER_BODIES[route as keyof Answers] ?? BODY);
-    faults.push(...faultsOf(route, await ask(route, body, `vhost=${vhost}&${QUERY}&${SAMPLES}`)));
+    const request = knownPart(route, body, `vhost=${vhost}&${QUERY}&${SAMPLES}`);
+    faults.push(...faultsOf(route, await ask(route, ...request)));
   }
   expect([...refusals, ...faults]).toEqual([]);
 });

@@ -72,9 +72,16 @@ export class FailureGroups {
     const death = lastDeathOf(headers, cameMs, place);
     if (death === undefined) return;
     const said = failureReasonIn(headers);
-    const reason = said === undefined ? death.reason : this.#normalizedReason(said);
-    const group = this.add({ queue: death.queue, reason, atMs: death.atMs, isRetried: false });
-    if (said === undefined || said === reason || said.length > REASON_BYTES_MAX || group.reason !== reason) return;
+    const failed = { queue: death.queue, atMs: death.atMs, isRetried: false };
+    if (said === undefined) this.add({ ...failed, reason: death.reason });
+    else this.addSaid({ ...failed, reason: said });
+  }
+
+  /** Adds a message whose reason is that of its consumer, in which numbers and ids make no difference. */
+  addSaid({ reason: said, ...failed }: FailedMessage): void {
+    const reason = this.#normalizedReason(said);
+    const group = this.add({ ...failed, reason });
+    if (said === reason || said.length > REASON_BYTES_MAX || group.reason !== reason) return;
     const exact = this.#exact.getOrInsertComputed(group, () => new Map<string, number>());
     exact.set(said, (exact.get(said) ?? 0) + 1);
   }

@@ -4,7 +4,7 @@ import type { Action, Call } from './requests/endpoint.ts';
 import { checkBulkFields, checkFields, checkQuery } from './requests/strict-request.ts';
 
 /** Other routes are those of RabbitMQ or LavinMQ. */
-const OWN =
+export const OWN_ROUTES =
   /^(warren|schedules|federation-upstreams)(\/|$)|^queues\/:vhost\/:queue\/(redrive|relocate|parts|rate|turns)$/;
 
 /** The operations that take all messages or jobs that their fields do not exclude, and their dry runs. */
@@ -19,7 +19,7 @@ export function checkOwnRequest(
   action: Action,
   { method, path, query, body }: Pick<Call, 'method' | 'path' | 'query' | 'body'>,
 ): void {
-  if (!OWN.test(route)) return;
+  if (!OWN_ROUTES.test(route)) return;
   const isBulk = BULK.test(route);
   checkQuery(query, QUERY_PARAMETERS[`${method} ${route}`] ?? {});
   checkFields(body, isBulk ? { adviceOn, ...action.body! } : action.body, path);

@@ -2,7 +2,6 @@ import { useEffect, useState } from 'preact/hooks';
 import { FailureSums } from '../../../../src/http-api/failure-sums.ts';
 import type { FailureGroup } from '../../../../src/http-api/messages.ts';
 import { type ApiError, api, at } from '../../lib/api.ts';
-import { lastReasonOf } from '../queue/message.ts';
 
 /**
  * A group of failed messages. The group's `failure` is a pattern in which `#` replaces numbers, and `example` is one real failure reason
@@ -21,25 +20,7 @@ export interface Grouped {
 
 /** The maximum number of messages that are scanned in one queue, to limit the load on the queue's leader. */
 const LOOKED_MAX = 500_000;
-/** The maximum number of groups for which `exampleOfRetries` is called. Each call costs one more request to the broker. */
-const ASKED_MAX = 10;
 const NOTHING: Grouped = { groups: undefined, looked: 0, isLooking: true };
-
-/**
- * Fetches one real failure reason for a group of jobs that wait for a retry. The group itself has only a pattern, in which `#` replaces
- * numbers; the real reason is in the recorded attempts of each job.
- */
-async function exampleOfRetries(
-  vhost: string,
-  name: string,
-  { failure }: FailureGroup,
-  after: string | undefined,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  const search = { job_state: 'retrying', failure, exact: true, after, count: 1, truncate: 0, with_states: true };
-  const { messages } = await api('POST', at('warren/queues/:vhost/:queue/find', vhost, name), search, signal);
-  return messages[0] && lastReasonOf(messages[0]);
-}
 
 /**
  * Adds up the groups from all answers; each covers some thousands of messages. The queue is searched again when `turn` changes. Meanwhile
@@ -54,17 +35,15 @@ export function useFailureGroups(vhost: string, name: string, turn: unknown, are
     const path = at('warren/queues/:vhost/:queue/failures', vhost, name);
     const lookAtAll = async (): Promise<void> => {
       const sums = new FailureSums();
+      // The sums leave out reasons that occur only once.
       const examples = new Map<string, string | undefined>();
       let [from, looked] = [undefined as string | undefined, 0];
       do {
         const after: string = from === undefined ? '' : `&after=${encodeURIComponent(from)}`;
         const answer = await api('GET', `${path}?retrying=${areRetrying}${after}`, undefined, abort.signal);
-        for (const group of answer.groups.toSorted((a, b) => b.messages - a.messages)) {
+        for (const group of answer.groups) {
           sums.add(group);
-          if (examples.has(group.failure)) continue;
-          const isAsked = group.retried && group.failure.includes('#') && examples.size < ASKED_MAX;
-          const example = isAsked ? await exampleOfRetries(vhost, name, group, from, abort.signal) : undefined;
-          examples.set(group.failure, example ?? group.reasons?.[0]?.failure);
+          if (!examples.has(group.failure)) examples.set(group.failure, group.reasons?.[0]?.failure);
         }
         from = answer.next;
         looked += answer.looked;
