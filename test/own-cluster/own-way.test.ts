@@ -76,10 +76,13 @@ it('tries no port without TLS on its own machine if that port is off, because an
   await expect(wayWith({ ...off, ...other })).rejects.toThrow(/^no TLS with [^;]*unknown authority$/);
 });
 
-it('does not trust a node with another certificate, and does without TLS only if that is not required', async () => {
+it('does not trust a node with another certificate, and does not fall back to the port without TLS', async () => {
   const other = { TLS_CERTIFICATE_FILE: clients.tls.certificateFile, TLS_KEY_FILE: clients.tls.keyFile };
-  expect(await wayWith(other)).toEqual(['rabbitmqctl', false]);
-  await expect(wayWith({ ...other, TLS_NODES: 'required' })).rejects.toThrow('unknown authority');
+  await expect(wayWith(other)).rejects.toThrow('unknown authority');
+});
+
+it('uses TLS also with a secret that is too short for a login', async () => {
+  expect(await wayWith({ SECRET: 'short' })).toEqual(['guest', true]);
 });
 
 it('lets rabbitmqctl use TLS if the other port is off', async () => {

@@ -9,10 +9,10 @@ import { readToolsToken } from '../../node/tools-token.ts';
 import { readToolConfig } from './configuration.ts';
 import { readInstalledConfig } from './installed-node.ts';
 
-/** Returns the settings in the environment if they include a cluster's secret, as in a container of a node. */
+/** Returns the settings in the environment if they include a cluster's secret, as in a container of a node. It may be too short for a login. */
 export function nodeSettings(): Config | undefined {
   const read = readToolConfig(undefined, process.env);
-  return read.ok && hasSecret(read.value) ? read.value : undefined;
+  return read.ok && read.value.secret !== '' ? read.value : undefined;
 }
 
 /** Returns the token of the node on this machine or in this container, if this user may read it. */
