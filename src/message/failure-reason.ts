@@ -34,7 +34,7 @@ const MASKED = /#+(?:[.,:]#+)*/g;
 /** In `order #17`, the sign belongs to the number. */
 const WILDCARD = /(?<=^|[.,:])#+(?=$|[.,:])/g;
 
-/** Since release 0.8.0, workers append these texts to an error: `warren-client` the first one, and `warren_celery` the others. */
+/** Workers append these texts to an error: `warren-client` the first one, and `warren_celery` the others. */
 const ADDITIONS = [': ', ' (caused by ', ' (not stored as its result)'];
 
 /** Splits a reason into its numbers and ids, and the text around them. */

@@ -93,15 +93,15 @@ export class FailingJobs {
     const partitions = await Promise.all(asked);
     const series = this.#series.get(attempts) ?? { afterMs: 0, sinceMs: 0 };
     this.#series.set(attempts, series);
-    // A leader that does not answer, or runs 0.5.0, may have had a success.
-    if (partitions.some(partition => partition?.succeededMs === undefined)) return undefined;
-    series.afterMs = Math.max(series.afterMs, attempts.succeededMs, ...partitions.map(one => one!.succeededMs!));
+    // A leader that does not answer may have had a success.
+    if (!partitions.every(partition => partition !== undefined)) return undefined;
+    series.afterMs = Math.max(series.afterMs, attempts.succeededMs, ...partitions.map(one => one.succeededMs));
     if (!this.#onlyFails(attempts)) return undefined;
 
     const last = attempts.last!;
     const jobs = attempts.jobs.filter(({ atMs }) => atMs > series.afterMs);
     if (series.sinceMs <= series.afterMs) series.sinceMs = (jobs[0] ?? last).atMs;
-    const waiting = partitions.flatMap(partition => partition!.waiting);
+    const waiting = partitions.flatMap(partition => partition.waiting);
     const counts = jobs.length === SEVERAL || doOthersWait(stillQueued(machine, id, jobs), waiting);
     const triedMs = counts ? last.atMs - series.sinceMs : 0;
     const { vhost, name } = whole;

@@ -71,8 +71,6 @@ export async function* readJobStates(deps: AskingDependencies, queue: QueueRecor
         return;
       }
       const { ends = [], cancelled = [], results = [], marks, next } = page.value;
-      // Release 0.6.0 has no marks, and answers with ends.
-      if (kind === 'marks' && marks === undefined) break;
       if (marks?.length) yield bytesOf({ kind: 'marks', marks });
       if (ends.length > 0) yield bytesOf({ kind: 'ends', areAttempts: kind === 'attempts', ends });
       if (cancelled.length > 0) yield bytesOf({ kind: 'ends', areAttempts: false, ends: cancelled });
