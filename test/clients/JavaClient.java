@@ -125,7 +125,7 @@ public class JavaClient {
       channel.basicPublish("", queue, sent, new byte[] {0, -1});
       Delivery delivery = drain(channel, queue, 1).get(0);
       check(Arrays.equals(delivery.body(), new byte[] {0, -1}), "body");
-      check(delivery.properties().toString().equals(sent.toString()), delivery.properties().toString());
+      check(delivery.properties().equals(sent), delivery.properties().toString());
     });
 
     behaviour("an-unroutable-mandatory-message-is-returned", nothing -> {

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import amqp from 'amqplib';
 import { goModule, JAVAC, provideJars, providePython } from './libraries.ts';
 import { behaviour, check, until } from './node-behaviours.mjs';
@@ -144,10 +144,10 @@ const PROGRAMS = {
 function place(name, { sample, path, text = code => code, files = {} }, url) {
   const { hostname, port } = new URL(url);
   const directory = join(folder, name);
-  mkdirSync(join(directory, 'vendor'), { recursive: true });
   const original = sample ? samples[sample] : readFileSync(join(EXAMPLES, path), 'utf8');
   const code = original.replaceAll(/10\.0\.0\.\d/g, hostname).replaceAll('5672', port);
   for (const [file, content] of Object.entries({ ...files, [path]: text(code) })) {
+    mkdirSync(dirname(join(directory, file)), { recursive: true });
     writeFileSync(join(directory, file), content);
   }
   return directory;

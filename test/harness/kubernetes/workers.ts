@@ -29,7 +29,8 @@ export function buildWorkersImage(): void {
     run('micromamba', 'create', '--yes', '--quiet', ...place, `python=${PYTHON_VERSION}`, 'pip');
     const versions = ['--constraint', join(ROOT, 'test/clients/requirements.txt')];
     const install = ['install', '--quiet', '--root-user-action=ignore', ...versions, 'celery', 'flask', 'gunicorn'];
-    run(join(prefix, 'bin/python'), '-m', 'pip', ...install);
+    // In another folder, Python no longer finds its own time zones.
+    run(join(prefix, 'bin/python'), '-m', 'pip', ...install, 'tzdata');
     for (const folder of [join(import.meta.dirname, 'workers'), join(ROOT, 'integrations/celery/src')])
       cpSync(folder, app, { recursive: true });
     const lines = [
