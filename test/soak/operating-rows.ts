@@ -51,6 +51,7 @@ export const OPERATING: readonly Row[] = [
     name: 'tls',
     shows: 'a cluster goes over to TLS one node at a time, while clients work',
     paths: `src/node/tls src/node/config/tls-options.ts src/replication/transport/link-security.ts
+      src/replication/transport/link-encryption.ts src/replication/transport/secret-tls.ts
       src/cli/server/throw-away-authority.ts src/replication/transport/peer-connection.ts`,
     short: [tests('serial', 'tls')],
   },
