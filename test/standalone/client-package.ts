@@ -11,7 +11,7 @@ import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
  *   npm run long -- client-package
  */
 const ROOT = join(import.meta.dirname, '../..');
-const TOOLS = 'jest@30 esbuild@0.25 publint@0.3 @arethetypeswrong/cli@0.18 typescript@5';
+const TOOLS = 'jest@30 esbuild@0.28 publint@0.3 @arethetypeswrong/cli@0.18 typescript@5';
 const PACKAGES_MAX = 40;
 const README = readFileSync(join(ROOT, 'integrations/node/README.md'), 'utf8');
 
