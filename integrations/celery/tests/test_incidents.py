@@ -35,7 +35,9 @@ class Incidents(Scene):
         task_id = self.s("pay_out", self.file).delay().id
         for retries in 1, 2:
             retry, trace = self.only("celery", lambda one, n=retries: one["properties"]["headers"]["retries"] == n)
-            self.assertEqual(retry["last_failure"]["reason"], f"retried after OSError: the bank is down, code {502 + retries}")
+            self.assertEqual(
+                retry["last_failure"]["reason"], f"retried after OSError: the bank is down, code {502 + retries}"
+            )
             self.assertRegex(trace, rf"(?s)^Traceback.* in pay_out\n.*OSError: the bank is down, code {502 + retries}$")
             self.assertEqual(administer("GET", "queues", self.vhost.name, "celery")["messages_retrying"], 1)
             self.assertEqual(len(lines(self.file)), retries)
