@@ -16,7 +16,10 @@ const ROOT = join(import.meta.dirname, '../..');
 
 /** A check fails by its exit code, or by any output, as gofmt does. */
 function check(folder: string, program: string, ...words: string[]): void {
-  const { status, stdout, error } = spawnSync(program, words, { cwd: join(ROOT, folder), stdio: ['ignore', 'pipe', 2] });
+  const { status, stdout, error } = spawnSync(program, words, {
+    cwd: join(ROOT, folder),
+    stdio: ['ignore', 'pipe', 2],
+  });
   if (status === 0 && stdout.length === 0) return;
   console.error(`${error?.message ?? stdout}\nFAILED in ${folder}: ${program} ${words.join(' ')}`);
   process.exitCode = 1;
