@@ -194,7 +194,9 @@ describe('each answer', () => {
       const { messages } = await http.get<{ messages: number }>('/api/queues/%2F/keeps');
       return messages === 1;
     });
-    expect(JSON.stringify(await http.get('/api/warren/queues/%2F/keeps/messages'))).toContain('410 Gone: because of #');
+    expect(JSON.stringify(await http.get('/api/warren/queues/%2F/keeps/messages'))).toContain(
+      '410 Gone: because of 410',
+    );
   });
 
   it('does not trust a wrong certificate, and trusts that of a named authority', async () => {

@@ -82,7 +82,7 @@ it('gives the whole number in the first answer of a dry run without conditions, 
   for (const id of ['a', 'b', 'c']) await worker.publish('counted', id);
   const count = async (more = {}): Promise<unknown> =>
     (await http.ask('POST', '/api/warren/queues/%2F/counted/replay', { dry_run: true, ...more })).json;
-  await expect.poll(count).toEqual({ messages: 3, states: { waiting: 3 }, states_at: expect.any(Number) });
+  await expect.poll(() => count()).toEqual({ messages: 3, states: { waiting: 3 }, states_at: expect.any(Number) });
   expect(await count({ after: 1 })).toEqual({ messages: 0, states: { waiting: 2 }, states_at: expect.any(Number) });
 });
 
