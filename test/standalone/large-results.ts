@@ -55,7 +55,7 @@ function memory(): ReturnType<typeof heldMemory> {
 async function storeResults(warren: Warren): Promise<{ readonly heap: number; readonly buffers: number }> {
   const jobs = await warren.jobs<number, string>(QUEUE);
   jobs.work(resultOf, { concurrency: AT_ONCE });
-  const run = async (number: number) => (await jobs.publish(number, { id: `${number}` })).result();
+  const run = async (number: number) => Array.fromAsync((await jobs.publish(number, { id: `${number}` })).watch());
   // These jobs load and compile the code.
   await eachNumber(-20, 0, run);
   const before = memory();
@@ -71,7 +71,7 @@ await runAcceptance('large results', async () => {
   const file = join(directory, 'backup');
   const cluster = await RunningCluster.start(3);
   const grown = await storeResults(await clientOf(cluster, 0));
-  progress('stored');
+  progress(`stored; the heap has grown by ${grown.heap.toFixed(1)} MiB`);
 
   const { leader } = await new HttpTestClient(cluster.ports[0]!.management).get<{ leader: string }>(
     `/api/queues/%2F/${QUEUE}`,
@@ -79,7 +79,7 @@ await runAcceptance('large results', async () => {
   const lost = Number(leader.at(-1));
   await cluster.nodes[lost]!.end();
   const afterFailover = await wrongResults(await clientOf(cluster, (lost + 1) % 3));
-  progress('read after the failover');
+  progress(`${afterFailover} wrong results after the failover`);
 
   await cluster.restart(lost, {});
   const backup = await runWarren(cluster, 'backup', file);
