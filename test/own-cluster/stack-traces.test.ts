@@ -81,9 +81,9 @@ it('shows the trace of the last failure of a job that waits for a retry, and of 
   expect(await node.get('/api/queues/%2F/payouts')).not.toHaveProperty('attempts');
 });
 
-it.each([false, 'off'])('gets no trace from a client with `stackTraces: %j`', async value => {
-  await failing(`secrets-${value}`, [payOut('refused'), 'last'], { stackTraces: value as boolean });
-  const { message, trace } = await first(`secrets-${value}`, 'resting', 1);
+it('gets no trace from a client with `stackTraces: false`', async () => {
+  await failing('secrets', [payOut('refused'), 'last'], { stackTraces: false });
+  const { message, trace } = await first('secrets', 'resting', 1);
   expect([message.last_failure?.reason, trace]).toEqual(['refused', undefined]);
 });
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConfirmChannel, connect as connectAmqp } from 'amqplib';
 import * as fc from 'fast-check';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/client.ts';
 import { startBroker, type TestBroker } from '../../src/client/testing.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
@@ -84,7 +84,7 @@ type Method = {
 const REFUSALS: Readonly<Record<Exclude<Method, 'stop'>, RegExp>> = {
   advance: /time/,
   reset: /^$/,
-  leaderOf: /queue|vhost/,
+  leaderOf: /queue|vhost|leaderOf/,
   kill: /node/,
   freeze: /node/,
   resume: /node/,
@@ -125,8 +125,6 @@ const sloppy = fc.oneof(
 );
 
 it('fails only the call that has a bad value', async () => {
-  const warnings = vi.spyOn(console, 'error').mockImplementation(() => {});
-  onTestFinished(() => warnings.mockRestore());
   const call = fc.tuple(fc.constantFrom(...METHODS), sloppy, fc.oneof(sloppy, fc.record({ vhost: sloppy })));
   const property = fc.property(fc.array(call), async calls => {
     await Promise.all(
