@@ -8,7 +8,7 @@ import { NUMBERED, renumber, withRelease } from './release-number.ts';
  * Makes a release of what is committed: gives it its number everywhere, then packs it into `release/`. Commit and tag the new
  * numbers afterwards.
  *
- *   node scripts/packaging/release.ts 0.3.0
+ *   node scripts/packaging/release.ts 2.0.0
  */
 const root = join(import.meta.dirname, '../..');
 const [version = ''] = process.argv.slice(2);

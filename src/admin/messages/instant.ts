@@ -1,5 +1,5 @@
 const FORM =
-  /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<time>\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)(?: ?(?<zone>Z|UTC|[+-]\d\d:?\d\d))?)?$/i;
+  /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<time>\d\d:\d\d(?::[0-5]\d(?:\.\d{1,3})?)?)(?: ?(?<zone>Z|UTC|[+-]\d\d:?\d\d))?)?$/i;
 
 /** A time in a text. */
 export interface Instant {

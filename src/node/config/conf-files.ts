@@ -1,4 +1,4 @@
-import { globSync } from 'node:fs';
+import { existsSync, globSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { type ConfLine, type ParseOptions, parseConf, WrongLine } from './conf-lines.ts';
 import type { Environment } from './environment.ts';
@@ -50,11 +50,15 @@ function readText(path: string, place: string): ConfText {
   return { path, text: input.value };
 }
 
-/** Returns the files that match a glob pattern, in the order of their paths. There may be none. The name of `directory` is no pattern. */
-export const filesLike = (directory: string, pattern: string): string[] =>
-  globSync(pattern, { cwd: directory, followSymlinks: true })
-    .map(path => resolve(directory, path))
-    .sort();
+/**
+ * Returns the files that match a glob pattern, in the order of their paths. There may be none. Neither `directory` nor the path of an
+ * existing file is a pattern.
+ */
+export function filesLike(directory: string, pattern: string): string[] {
+  const isPath = existsSync(resolve(directory, pattern));
+  const paths = isPath ? [pattern] : globSync(pattern, { cwd: directory, followSymlinks: true });
+  return paths.map(path => resolve(directory, path)).sort();
+}
 
 function withContent(line: ConfLine, path: string): ConfLine {
   const named = CONTENT.exec(line.value)?.[1]?.trim();

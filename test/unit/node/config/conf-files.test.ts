@@ -77,6 +77,6 @@ it('finds the files of a ConfigMap, which are links, in a directory whose name l
   const found = (pattern: string): string[] => filesLike(path, pattern).map(file => relative(path, file));
   for (const pattern of ['conf.d/*.conf', 'conf.*/*.conf'])
     expect(found(pattern)).toEqual(['conf.d/10.conf', 'conf.d/20.conf']);
-  expect(found('conf.d/10.conf')).toEqual(['conf.d/10.conf']);
+  expect(found(join(path, 'conf.d/10.conf'))).toEqual(['conf.d/10.conf']);
   expect(found('missing/*.conf')).toEqual([]);
 });
