@@ -9,6 +9,6 @@ export const STACK_TRACE_BYTES_MAX = 8 * 1024;
 export const stackTraceOf = (text: string | undefined): string | undefined =>
   shortened(text ?? '', STACK_TRACE_BYTES_MAX).trimEnd() || undefined;
 
-/** Returns the headers without the stack trace. It is used when a dead letter's headers do not fit into a frame. */
+/** Returns the headers without the stack trace. Frames may be too small for it, and lists without bodies must not show it. */
 export const withoutStackTrace = (headers: FieldTable): FieldTable =>
   new Map([...headers].filter(([name]) => name !== FAILURE_TRACE));

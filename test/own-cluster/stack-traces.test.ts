@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { type ConsumeMessage, connect as connectAmqp, type GetMessage } from 'amqplib';
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { AuditEvent } from '../../src/broker/audit/events.ts';
 import { type ConnectOptions, connect } from '../../src/client/client.ts';
 import { ReturnKind, SettleAction } from '../../src/gen/warren/v1/broker_pb.ts';
 import type { JobStates } from '../../src/http-api/jobs.ts';
@@ -20,7 +21,7 @@ let cluster: RunningCluster;
 let node: HttpTestClient;
 
 beforeAll(async () => {
-  cluster = await RunningCluster.start(1);
+  cluster = await RunningCluster.start(1, { audit: { keep: '1D' } });
   node = new HttpTestClient(cluster.ports[0]!.management!);
 });
 
@@ -79,6 +80,50 @@ it('shows the trace of the last failure of a job that waits for a retry, and of 
   const rows = await node.get<QueueRow[]>('/api/queues?attempts=true');
   expect(rows.filter(row => row.attempts !== undefined).map(({ name }) => name)).toEqual(['payouts']);
   expect(await node.get('/api/queues/%2F/payouts')).not.toHaveProperty('attempts');
+});
+
+/** Returns the name of a queue with a job whose trace, but not its reason, has the address. */
+async function withAddressInTrace(name: string, attempts: number, address: string): Promise<string> {
+  const error = Object.assign(new Error('bounced'), { stack: `Error: bounced\n    at send (${address})` });
+  await failing(name, Array(attempts).fill(error));
+  const queue = attempts === 1 ? `${name}.failed` : name;
+  const find = () =>
+    node.ask('POST', `/api/warren/queues/%2F/${queue}/find`, { count: 0, state: attempts === 1 ? 'ready' : 'resting' });
+  await expect.poll(async () => (await find()).json).toMatchObject({ free: 1 });
+  return queue;
+}
+
+describe.each([
+  ['a job that waits for a retry', 2],
+  ['a dead letter', 1],
+])('the trace of %s', (_, attempts) => {
+  it('is read by the search in whole messages, which a deletion can use, but not by `--text`', async () => {
+    const address = `ada-${attempts}@example.com`;
+    const queue = await withAddressInTrace(`erased-${attempts}`, attempts, address);
+    expect((await runWarren(cluster, 'messages', 'search', address.toUpperCase())).out).toContain(queue);
+    const count = async (search: object) =>
+      (await node.ask('POST', `/api/warren/queues/%2F/${queue}/find`, { count: 0, ...search })).json;
+    expect(await count({ text: address })).toMatchObject({ free: 0 });
+    const deleted = await runWarren(cluster, 'messages', 'delete', queue, '--where', `=${address}`, '--part', '--yes');
+    expect(deleted).toMatchObject({ code: 0 });
+    expect(await count({})).toMatchObject({ free: 0 });
+  });
+
+  it('is shown only by requests that leave an audit event', async () => {
+    const queue = await withAddressInTrace(`audited-${attempts}`, attempts, 'bob@example.com');
+    const listed = await node.get<MessagePage>(`${messagesOf(queue)}?truncate=0`);
+    const search = { where: { '': 'bob@example.com' }, match: 'part', truncate: 0 };
+    const found = await node.ask('POST', `/api/warren/queues/%2F/${queue}/find`, search);
+    expect(found.json).toMatchObject({ free: 1 });
+    expect(JSON.stringify([listed, found.json])).not.toContain('bob@example.com');
+    const path = `${messagesOf(queue)}/${listed.messages[0]!.position}/stack-trace`;
+    expect((await node.get<StackTrace>(path)).stack_trace).toContain('bob@example.com');
+    const reads = async () =>
+      (await node.get<{ events: AuditEvent[] }>('/api/warren/audit?count=1000')).events.filter(
+        ({ event, object }) => event === 'messages.read' && object === queue,
+      );
+    await expect.poll(reads).toMatchObject([{ user: 'guest', messages: 1 }]);
+  });
 });
 
 it('gets no trace from a client with `stackTraces: false`', async () => {

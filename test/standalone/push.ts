@@ -116,7 +116,7 @@ async function dead(cluster: WarrenCluster): Promise<Criterion[]> {
   const servers = await Promise.all(Array.from({ length: ENDPOINTS }, () => endpoint(called)));
   const channel = await channelTo(cluster, 'warren-0');
   await channel.assertQueue('dead');
-  await addWebhook(cluster, 'dead', { 'dest-uri-header': 'callback' });
+  await addWebhook(cluster, 'dead', { 'dest-uri-header': 'callback', 'dest-key-header': 'customer' });
   const urls = servers.map(urlOf);
   const count = 4_000;
   await medianMs(channel, urls, delaysMs, 1_000);

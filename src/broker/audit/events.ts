@@ -120,7 +120,7 @@ export const AUDIT_EVENTS = {
     fields: ['vhost', 'object', 'source', 'routingKey', 'before'],
   },
   'messages.read': {
-    about: 'messages were shown or exported with their bodies',
+    about: 'messages were shown or exported with their bodies or stack traces',
     fields: ['vhost', 'object', 'messages'],
     isGathered: true,
     changesNothing: true,

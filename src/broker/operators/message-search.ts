@@ -2,6 +2,7 @@ import type { Doubts } from '../../http-api/doubts.ts';
 import type { QueuedJobState } from '../../http-api/job-states.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { queueId } from '../../lib/ids.ts';
+import { FAILURE_TRACE } from '../../message/death-headers.ts';
 import { reasonFilter } from '../../message/failure-reason.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import {
@@ -80,7 +81,8 @@ export interface MessageSearch {
   /** Messages that a worker with such a name has done, like `notDone`. `*` stands for any text. */
   readonly doneBy?: string | undefined;
   /**
-   * `part`: ignores case, and matches parts of values and texts. A value without the name of a header is searched in the whole message.
+   * `part`: ignores case, and matches parts of values and texts. A value without the name of a header is searched in the whole message,
+   * with the reason and the stack trace of its last failure.
    * Releases without this feature find fewer messages, but no others.
    */
   readonly match?: 'part' | undefined;
@@ -105,14 +107,14 @@ export interface SoughtMessage {
   /** The times between which the message came to its queue. */
   readonly arrival: TimeSpan;
   /** Whether the message is ready, delayed or with a consumer. Undefined counts as ready. */
-  readonly standing?: Standing | undefined;
+  readonly standing?: (Standing & { readonly stackTrace?: string | undefined }) | undefined;
 }
 
 /** Converts a message from the form in which it is stored. */
 export const soughtIn = (
   { routingKey, properties, body }: MessageView,
   arrival: TimeSpan,
-  standing?: Standing,
+  standing?: SoughtMessage['standing'],
 ): SoughtMessage => ({
   routingKey: utf8Decode(routingKey),
   properties: decodeProperties(properties)!,
@@ -172,12 +174,13 @@ export const wantedHeaders = ({
   ...Object.entries(whereAny),
 ];
 
+/** Whether the search looks for a text in the whole message, and so needs its stack trace, too. */
+export const isInWholeMessage = (search: MessageSearch): boolean =>
+  partsOf(search).some(part => part.match === 'part' && wantedHeaders(part).some(([header]) => header === ''));
+
 /** Whether the search needs the bodies of messages. */
 export const needsBody = (search: MessageSearch): boolean =>
-  partsOf(search).some(
-    ({ text, name, match, ...part }) =>
-      (text ?? name) !== undefined || (match === 'part' && wantedHeaders(part).some(([header]) => header === '')),
-  );
+  isInWholeMessage(search) || partsOf(search).some(({ text, name }) => (text ?? name) !== undefined);
 
 export const hasTimes = (search: MessageSearch): boolean =>
   partsOf(search).some(({ beforeMs, afterMs }) => beforeMs !== undefined || afterMs !== undefined);
@@ -311,10 +314,17 @@ const hasPart = (name: string, value: string): Condition => {
   if (name !== '') return hasHeader(name, isInText);
   // JSON escapes these characters, so a name with them differs from its bytes in the body. Finding the name takes time.
   const mayBeEscaped = /[\\/]/.test(value);
-  return ({ routingKey, properties, body }) => {
+  return ({ routingKey, properties, body, standing }) => {
     const { headers, messageId = '', correlationId = '', type = '' } = properties;
+    const trace = headers?.get(FAILURE_TRACE);
+    const ofFailure = [
+      failureReasonIn(headers),
+      trace && textOf(trace),
+      standing?.failure?.reason,
+      standing?.stackTrace,
+    ];
     return (
-      [messageId, correlationId, routingKey, type, failureReasonIn(headers) ?? ''].some(isInText) ||
+      [messageId, correlationId, routingKey, type, ...ofFailure].some(text => isInText(text ?? '')) ||
       // Headers such as `x-death` contain names of queues and times, which are not part of the message.
       isAmong(headers && withoutDeaths(headers), isInText) ||
       isInBody(searchedBodyPart(body)) ||

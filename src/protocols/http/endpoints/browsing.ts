@@ -11,6 +11,7 @@ import { lastDeathOf } from '../../../message/first-life.ts';
 import { jobNameOf, NAME_WITHIN_BYTES } from '../../../message/job-name.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
 import { decodeProperties, trackedIdOf } from '../../../message/properties.ts';
+import { withoutStackTrace } from '../../../message/stack-trace.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
@@ -220,6 +221,8 @@ export function messageJson(row: QueuedMessageRow, truncate: number) {
   const death = lastDeathOf(known.headers, cameMs);
   const named = jobNameOf(known, body);
   const shown = body.subarray(0, truncate);
+  // A request without bodies leaves no audit event, so it gets no stack traces, either.
+  if (truncate === 0 && known.headers !== undefined) known.headers = withoutStackTrace(known.headers);
   return {
     position: positionText(row),
     state: queuedStateOf(row),

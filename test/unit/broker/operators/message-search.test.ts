@@ -100,3 +100,13 @@ it('takes the time at which it came for that of a death which x-death does not h
 it('means all messages without anything to look for', () => {
   expect([isSearch({}), isSearch({ where: {} }), messageMatcher({})(LETTER)]).toEqual([false, false, true]);
 });
+
+it('finds a text of a stack trace only by a search in the whole message', () => {
+  const stackTrace = 'Error: bounced\n    at send (ada@example.com)';
+  const plain: SoughtMessage = { routingKey: 'mails', properties: {}, body: [], arrival: [0, 0] };
+  const retry = { ...plain, standing: { isReady: false, returns: 1, stackTrace } };
+  const headers: FieldTable = new Map([['x-failure-trace', { type: 'string', value: stackTrace }]]);
+  const messages = [retry, { ...plain, properties: { headers } }, plain];
+  expect(messages.map(messageMatcher({ where: { '': 'ADA@' }, match: 'part' }))).toEqual([true, true, false]);
+  expect(messages.map(messageMatcher({ text: 'ada@' }))).toEqual([false, false, false]);
+});
