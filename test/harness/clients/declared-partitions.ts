@@ -5,7 +5,7 @@ export const declared: { parts: number | undefined } = { parts: undefined };
 
 /** Arguments of queues that cannot have partitions, and amqplib's names for them. */
 const OF_WHOLE_QUEUES: ReadonlySet<string> = new Set([
-  ...['expires', 'x-expires', 'maxPriority', 'x-max-priority', 'x-single-active-consumer'],
+  ...['expires', 'x-expires', 'maxPriority', 'x-max-priority', 'x-single-active-consumer', 'x-circuit-breaker'],
   ...['x-history-max-age', 'x-history-max-length', 'x-queue-type', 'x-rate-limit', 'x-track', 'x-parts'],
 ]);
 /** Queues that end with a connection or a consumer, as the protocols name them. */
