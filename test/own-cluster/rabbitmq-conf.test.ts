@@ -54,7 +54,7 @@ function answerOn(socket: Socket, request: string | Uint8Array): Promise<string>
 
 const GET = 'GET / HTTP/1.0\r\n\r\n';
 const upgrade = (path: string): string =>
-  `GET ${path} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${'A'.repeat(22)}==\r\n\r\n`;
+  `GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: ${'A'.repeat(22)}==\r\n\r\n`;
 const NAMELESS = { mqtt: generate(CONNECT as never), stomp: 'CONNECT\naccept-version:1.2\n\n\0' };
 const ACCEPTED = ' \x02\0\0';
 

@@ -19,6 +19,8 @@ import { delay, nowMs } from '../harness/waiting.ts';
 const directory = mkdtempSync(join(tmpdir(), 'warren-client-'));
 const keys = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const MANUAL = readFileSync(new URL('../../docs/reference/connections.md', import.meta.url), 'utf8');
+/** A client of nginx is not local, so it cannot be `guest`. */
+const SHOP = { user: 'shop', password: 'secret' };
 let cluster: ServerCluster;
 let address: string;
 
@@ -42,6 +44,10 @@ beforeAll(async () => {
       `  metricsPort: ${metricsPortOf(node)}\n  managementPort: ${node.management}\n  mqttPort: ${node.mqtt}\n  stompPort: ${node.stomp}`,
   });
   address = `127.0.0.1:${cluster.nodes[0]!.grpc}`;
+  const permissions = { '/': { configure: '.*', write: '.*', read: '.*' } };
+  await cluster.ask(admin =>
+    admin.api('PUT', `users/${SHOP.user}`, { password: SHOP.password, tags: '', permissions }),
+  );
 });
 
 afterAll(async () => {
@@ -125,7 +131,7 @@ async function behindNginx(context: TestContext, node = address) {
     .join(' ');
   const whole = `daemon off; master_process off; pid ${directory}/pid; error_log stderr; events {} http { access_log off; ${paths} ${sample} }`;
   const proxy = startProxy('nginx', ['-e', 'stderr', '-c', file(`${randomUUID()}.conf`, whole)], context);
-  return { proxy, at: free.address, warren: await client({}, free.address) };
+  return { proxy, at: free.address, warren: await client(SHOP, free.address) };
 }
 
 async function carriesLongJob(warren: Warren, name: string): Promise<void> {
@@ -181,13 +187,19 @@ it.concurrent('finds a silent node behind nginx as an idle worker, a publisher a
   await warren.close();
 });
 
+it.concurrent('refuses guest behind nginx on the same machine', async context => {
+  const { at, warren } = await behindNginx(context);
+  await expect(client({}, at)).rejects.toThrow("user 'guest' can only connect via localhost");
+  await warren.close();
+});
+
 it.concurrent('requeues the job of a worker that has died behind nginx', async context => {
   const { at, warren } = await behindNginx(context);
   const wire = await startCutProxy(Number(at.split(':')[1]));
   context.onTestFinished(wire.close);
   const jobs = await warren.jobs('orphaned');
   const job = await jobs.publish(1);
-  const dying = await client({}, wire.address);
+  const dying = await client(SHOP, wire.address);
   const own = await dying.jobs('orphaned');
   await new Promise(began => own.work(() => new Promise(() => began(undefined))));
   wire.stopListening();
