@@ -38,6 +38,10 @@ function baseFile(template: string): string {
   return `# Generated from ${CHART} by node scripts/generators/make-manifests.ts.\n${text}\n`;
 }
 
+/** A command with these variables uses only TLS, and fails if the files are missing. */
+const WITHOUT_CERTIFICATE =
+  'test -e $WARREN_TLS_CERTIFICATE_FILE || unset WARREN_TLS_CERTIFICATE_FILE WARREN_TLS_KEY_FILE WARREN_TLS_AUTHORITY_FILE WARREN_TLS_NODES';
+
 /** The file is applied without kustomize. Its objects have the names that were released. It uses TLS if `deploy/k8s/tls` has made the secret. */
 function backupFile(): string {
   const objects = objectsOf(
@@ -46,7 +50,8 @@ function backupFile(): string {
   );
   const text = textOf(objects)
     .replaceAll('warren-backup', 'backup')
-    .replace('warren-tls }', 'warren-tls, optional: true }');
+    .replace('warren-tls }', 'warren-tls, optional: true }')
+    .replace('"warren ${', `"${WITHOUT_CERTIFICATE}; warren \${`);
   return [
     '# kubectl apply -f deploy/k8s/backup.yaml writes a backup every night, and keeps one for each day of the week. Set the name of your image first.',
     `# Generated from ${CHART} by node scripts/generators/make-manifests.ts.`,

@@ -1,9 +1,16 @@
-import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { parseAllDocuments } from 'yaml';
 import { AdminClient } from '../../src/cli/lib/admin-client.ts';
 import { OwnNode } from '../../src/cli/rabbitmq/own-node.ts';
 import { parseConfig } from '../../src/node/config/config.ts';
 import { Certificates } from '../harness/nodes/certificates.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { PROGRAM } from '../harness/nodes/warren-cluster.ts';
 import { valueOrError } from '../harness/results.ts';
 
 const SECRET = 'the secret of this test';
@@ -83,6 +90,37 @@ it('does not trust a node with another certificate, and does not fall back to th
 
 it('uses TLS also with a secret that is too short for a login', async () => {
   expect(await wayWith({ SECRET: 'short' })).toEqual(['guest', true]);
+});
+
+it('makes the nightly backup of kustomize without TLS only if the cluster has no certificate', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'warren-backup-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = readFileSync(join(import.meta.dirname, '../../deploy/k8s/backup.yaml'), 'utf8');
+  const [, job] = parseAllDocuments(file.replaceAll(/\/(etc\/warren-tls|backups)\b/g, directory));
+  const { command, env: given } = job!.toJS().spec.jobTemplate.spec.template.spec.containers[0];
+  const { grpc, grpcTls } = cluster.ports[0]!;
+  const env = {
+    ...Object.fromEntries(given.map(({ name, value = SECRET }: Record<string, string>) => [name, value])),
+    PATH: `${directory}:${process.env.PATH}`,
+    WARREN_ADDRESS: `127.0.0.1:${grpc}`,
+    WARREN_LISTEN_GRPC_PORT: String(grpc),
+    WARREN_LISTEN_GRPC_TLS_PORT: String(grpcTls),
+    DAY: '1',
+  };
+  symlinkSync(PROGRAM, join(directory, 'warren'));
+  const backUp = () => promisify(execFile)(command[0], command.slice(1), { env });
+
+  await backUp();
+  expect(readdirSync(directory)).toContain('warren-1.backup');
+
+  const { certificateFile, keyFile, authorityFile } = clients.tls;
+  for (const [name, path] of Object.entries({
+    'tls.crt': certificateFile,
+    'tls.key': keyFile,
+    'ca.crt': authorityFile,
+  }))
+    symlinkSync(path, join(directory, name));
+  await expect(backUp()).rejects.toThrow('unknown authority');
 });
 
 it('lets rabbitmqctl use TLS if the other port is off', async () => {
