@@ -11,7 +11,7 @@
   {{- $users := list -}}
   {{- range .Values.definitions.users }}{{ $users = append $users .name }}{{ end -}}
   {{- range $user, $_ := .Values.passwords -}}
-    {{- if not (has $user $users) }}{{ fail (printf "passwords names %s, who is not in definitions.users" $user) }}{{ end -}}
+    {{- if not (has $user $users) }}{{ fail (printf "passwords names %s, who is not in definitions.users; if you have removed this user, add --set passwords.%s=null" $user $user) }}{{ end -}}
   {{- end -}}
 {{- end -}}
 {{- if .Values.standby.enabled -}}
