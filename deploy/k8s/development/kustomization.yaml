@@ -9,7 +9,8 @@ configMapGenerator:
     files: [warren.yaml]
 secretGenerator:
   - name: warren
-    literals: [user=guest, password=guest, secret=everybody knows it]
+    # A secret this short counts as none, so it admits no node and no login.
+    literals: [user=guest, password=guest, secret=none]
 generatorOptions:
   labels: { app.kubernetes.io/part-of: warren }
 patches:
