@@ -13,6 +13,7 @@ import { generate } from 'mqtt-packet';
 import rhea from 'rhea';
 import { createWebSocketStream, WebSocket } from 'ws';
 import { parse } from 'yaml';
+import { ServerReflection } from '../../src/gen/grpc/reflection/v1/reflection_pb.ts';
 import { AdminService } from '../../src/gen/warren/v1/admin_pb.ts';
 import { BrokerService } from '../../src/gen/warren/v1/broker_pb.ts';
 import { SystemClock } from '../../src/lib/clock.ts';
@@ -134,7 +135,7 @@ async function* grpc(port: number): AsyncGenerator<Answer> {
     return `status ${answer.split(' ')[0]}`;
   };
   yield ['gRPC health', await call('/grpc.health.v1.Health/Check'), /^status 0$/];
-  const paths = [BrokerService, AdminService].flatMap(({ typeName, methods }) =>
+  const paths = [BrokerService, AdminService, ServerReflection].flatMap(({ typeName, methods }) =>
     methods.map(({ name }) => `/${typeName}/${name}`),
   );
   const answers = new Set<string>();

@@ -16,21 +16,17 @@ import type { Logger } from '../../lib/logger.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { AdminCalls, Ended, Run, StreamRun } from './admin/call.ts';
 import { CALLS, CONVERSATIONS, STREAMS } from './admin/calls.ts';
-import { getStatus, type StatusSource } from './admin/status-call.ts';
+import { getStatus, type StatusDependencies } from './admin/status-call.ts';
 import { callApi, type OperatorApi } from './api-call.ts';
-import type { CallerLogin, IncomingCall } from './login.ts';
+import type { IncomingCall } from './login.ts';
 import { type CallError, callError, RefusedCall, statusText, toServiceError } from './status.ts';
 
 export const adminServiceDefinition: ServiceDefinition = Object.fromEntries(
   Object.entries(AdminService.method).map(([name, method]) => [name, grpcMethod(method)]),
 );
 
-export interface AdminServiceDependencies {
-  readonly login: CallerLogin;
-  readonly status: StatusSource;
+export interface AdminServiceDependencies extends StatusDependencies {
   readonly api: OperatorApi;
-  /** Undefined while the node has no place in the cluster. */
-  readonly management: () => Management | undefined;
   readonly logger: Logger;
 }
 
@@ -52,8 +48,7 @@ const answerTo = (callback: Callback) => (ended: Ended) =>
 export function adminServiceImplementation(deps: AdminServiceDependencies): UntypedServiceImplementation {
   const implementation: UntypedServiceImplementation = {
     getStatus: (call: IncomingCall, callback: Callback) => {
-      const asked = deps.login.authenticate(call).then(identity => getStatus(deps.status, deps.management, identity));
-      asked.then(answerTo(callback), (error: Error) =>
+      getStatus(deps, call).then(answerTo(callback), (error: Error) =>
         callback({ code: status.INTERNAL, details: statusText(error.message) }),
       );
     },

@@ -5,7 +5,9 @@ import {
   type ServerInterceptor,
   type ServerMethodDefinition,
 } from '@grpc/grpc-js';
+import { Health } from '../../gen/grpc/health/v1/health_pb.ts';
 import { AdminService } from '../../gen/warren/v1/admin_pb.ts';
+import { BrokerService } from '../../gen/warren/v1/broker_pb.ts';
 import { grpcMethod } from '../../grpc-wire/service-methods.ts';
 import { CallRequests, type CallRequestsDeps, type RequestReceiver, streamOf } from './call-requests.ts';
 import type { CallerLogin } from './login.ts';
@@ -20,8 +22,8 @@ import { type CallError, toServiceError } from './status.ts';
 const OPEN_REQUEST_BYTES_MAX = 8 * 1024;
 const STATUS_PATH = grpcMethod(AdminService.method.getStatus).path;
 
-/** Health, reflection, and the status of a node that knows no users yet. */
-const isOpen = (path: string): boolean => path.startsWith('/grpc.') || path === STATUS_PATH;
+/** Health needs no login. The status checks the login itself, because a node that serves no clients answers, too. */
+const isOpen = (path: string): boolean => path.startsWith(`/${Health.typeName}/`) || path === STATUS_PATH;
 
 type Method = ServerMethodDefinition<unknown, unknown>;
 type Listener = Parameters<ServerInterceptingCallInterface['start']>[0];
@@ -33,7 +35,7 @@ export const guardCalls =
     const { metadata } = call as unknown as { readonly metadata: Metadata };
     login.strangers.called(call.getPeer(), streamOf({ call }), metadata, isOpen(path));
     if (isOpen(path)) return new GuardedCall(method, call, { ...reading, requestBytesMax: OPEN_REQUEST_BYTES_MAX });
-    const readsItself = requestStream && !path.startsWith(`/${AdminService.typeName}/`);
+    const readsItself = requestStream && path.startsWith(`/${BrokerService.typeName}/`);
     return readsItself ? (call as ServerInterceptingCall) : new GuardedCall(method, call, reading, login);
   };
 

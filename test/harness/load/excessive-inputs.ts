@@ -92,7 +92,7 @@ function* ofGrpc({ grpc, cluster }: AllPorts): Generator<ExcessiveInput> {
     /^8 /,
   );
   yield input('compressed', '/grpc.health.v1.Health/Check', bomb, {}, /^8 /);
-  yield input('compressed', '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo', bomb, {}, /^8 /);
+  yield input('compressed', '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo', bomb, GUEST, /^8 /);
   yield input('200 open calls', '/grpc.health.v1.Health/Watch', Buffer.alloc(60_000), {}, /^closed/, 200);
   yield input('compressed', HANDSHAKE.path, repeated(zipped(Buffer.alloc(250_000)), 200), {}, /^12 |^closed/, 8);
 }

@@ -5,26 +5,41 @@ import type { Management } from '../../../admin/management.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import { recordBytesOf } from '../../../broker/operators/node-memory.ts';
 import { isOfCluster, nextStepText, type Problem } from '../../../broker/operators/problem.ts';
-import { hasTag, type Identity, NO_IDENTITY } from '../../../broker/port/identity.ts';
+import { hasTag, NO_IDENTITY } from '../../../broker/port/identity.ts';
 import { Concern_Level, type GetStatusResponse, GetStatusResponseSchema } from '../../../gen/warren/v1/admin_pb.ts';
-import { failed, type Result, succeeded } from '../../../lib/result.ts';
-import { type CallError, callError } from '../status.ts';
+import { failed, succeeded } from '../../../lib/result.ts';
+import { type CallerLogin, type IncomingCall, isLocal, type Users } from '../login.ts';
+import { callError } from '../status.ts';
 
 /** The source of `warren status`. */
 export interface StatusSource {
   /** The end of the sentence "this node waits for ..." while the node has no cluster. */
   readonly unformed?: string | undefined;
+  /** Checks logins while the node serves no clients. */
+  readonly waitingLogins?: Users;
   /** Undefined while the node has no place in a cluster. */
   status(): Promise<ClusterState | undefined>;
 }
 
-export async function getStatus(
-  source: StatusSource,
-  managementOf: () => Management | undefined,
-  identity: Result<Identity, CallError>,
-) {
-  // A node without a place in the cluster knows no users, so it reports its state to all callers.
-  if (!identity.ok && identity.error.code !== status.UNAVAILABLE) return identity;
+export interface StatusDependencies {
+  readonly login: CallerLogin;
+  readonly status: StatusSource;
+  /** Undefined while the node has no place in the cluster. */
+  readonly management: () => Management | undefined;
+}
+
+/** A node that serves no clients may know no users at all, and operators then need its status most. So it admits all local callers, too. */
+async function isAdmittedMeanwhile(deps: StatusDependencies, call: IncomingCall): Promise<boolean> {
+  const users = deps.status.waitingLogins;
+  if (users === undefined || deps.management() !== undefined) return false;
+  return isLocal(call) || (await deps.login.checkCredentials(call, users)).ok;
+}
+
+export async function getStatus(deps: StatusDependencies, call: IncomingCall) {
+  const { login, status: source, management: managementOf } = deps;
+  const identity = await login.authenticate(call);
+  if (!identity.ok && !(identity.error.code === status.UNAVAILABLE && (await isAdmittedMeanwhile(deps, call))))
+    return identity;
   const report = await source.status();
   if (report !== undefined) {
     const mayKnow = identity.ok && hasTag(identity.value, 'monitoring');

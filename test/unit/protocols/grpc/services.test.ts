@@ -1,6 +1,13 @@
 import { fromBinary } from '@bufbuild/protobuf';
 import { type FileDescriptorProto, FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
-import { Client, credentials, loadPackageDefinition, type ServiceClientConstructor } from '@grpc/grpc-js';
+import {
+  Client,
+  credentials,
+  loadPackageDefinition,
+  Metadata,
+  type ServiceClientConstructor,
+  status,
+} from '@grpc/grpc-js';
 import { service as healthService } from 'grpc-health-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
@@ -10,6 +17,7 @@ import { listen } from '../../../harness/clients/client-port.ts';
 import { connectionRoom } from '../../../harness/clients/connection-room.ts';
 import { operatorApi } from '../../../harness/clients/operator-api.ts';
 import { propertyCodec } from '../../../harness/clients/property-codec.ts';
+import { GUEST } from '../../../harness/clients/raw-grpc.ts';
 
 const logger = { info() {}, warn() {}, error() {} };
 let server: GrpcServer;
@@ -40,12 +48,17 @@ afterEach(async () => {
  * `grpc.reflection.v1.ServerReflectionRequest` and its response by hand, as grpcurl speaks them: requests have one string
  * (field 4: a symbol, field 7: list services); of the response the files (field 4) or services (field 6) are read.
  */
-function reflect(field: number, text: string): Promise<Buffer> {
+function reflect(field: number, text: string, login: object = GUEST): Promise<Buffer> {
   const encode = (): Buffer => Buffer.concat([Buffer.from([(field << 3) | 2, text.length]), Buffer.from(text)]);
   const identity = (bytes: Buffer): Buffer => bytes;
   const path = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
   return new Promise((resolve, reject) => {
-    const call = client.makeBidiStreamRequest<string, Buffer>(path, encode, identity);
+    const call = client.makeBidiStreamRequest<string, Buffer>(
+      path,
+      encode,
+      identity,
+      Metadata.fromHttp2Headers({ ...login }),
+    );
     call.on('data', (response: Buffer) => {
       call.end();
       resolve(response);
@@ -76,6 +89,10 @@ function fieldsOf(bytes: Buffer, wanted: number): Buffer[] {
   }
   return found;
 }
+
+it('reflection needs a login', async () => {
+  await expect(reflect(7, '*', {})).rejects.toMatchObject({ code: status.UNAUTHENTICATED });
+});
 
 it('reflection lists the services', async () => {
   const [list] = fieldsOf(await reflect(7, '*'), 6);
