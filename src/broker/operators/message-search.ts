@@ -154,9 +154,14 @@ const CRITERIA = Object.keys({
 } satisfies Record<keyof MessageSearch, 0>) as (keyof MessageSearch)[];
 
 /** Whether there are criteria. Without any, all messages match. */
-export const isSearch = ({ where = {}, match: _, isCertain: __, statesAtMs: ___, ...others }: MessageSearch): boolean =>
-  Object.keys(where).length > 0 ||
-  CRITERIA.some(name => name in others && others[name as keyof typeof others] !== undefined);
+export function isSearch(search: MessageSearch): boolean {
+  const { where = {}, also = [], match: _, isCertain: __, statesAtMs: ___, ...others } = search;
+  return (
+    Object.keys(where).length > 0 ||
+    also.some(isSearch) ||
+    CRITERIA.some(name => name in others && others[name as keyof typeof others] !== undefined)
+  );
+}
 
 /** Copies only the fields of the search. */
 export const searchIn = (search: MessageSearch): MessageSearch =>

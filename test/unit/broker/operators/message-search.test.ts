@@ -99,6 +99,7 @@ it('takes the time at which it came for that of a death which x-death does not h
 
 it('means all messages without anything to look for', () => {
   expect([isSearch({}), isSearch({ where: {} }), messageMatcher({})(LETTER)]).toEqual([false, false, true]);
+  expect([isSearch({ also: [{ where: {} }] }), isSearch({ also: [{}, { key: '#' }] })]).toEqual([false, true]);
 });
 
 it('finds a text of a stack trace only by a search in the whole message', () => {
