@@ -13,8 +13,19 @@ export interface SavedValue {
   readonly exact?: string;
 }
 
+/** Shorter lists take less room in the format of devalue. */
+const LIST_ITEMS_MIN = 8;
+
 const base64Of = (value: unknown) => Buffer.isBuffer(value) && [value.toString('base64')];
 const bufferOf = ([base64]: [string]): Buffer => Buffer.from(base64, 'base64');
+
+const isSameAsJson = (value: unknown, json: string): boolean => isDeepStrictEqual(JSON.parse(json), value);
+
+/** devalue adds an index to each item, with which a list of ids would take up to twice its room. */
+function jsonOfList(value: unknown): string | false {
+  const json = Array.isArray(value) && value.length >= LIST_ITEMS_MIN && longJsonText(value);
+  return json && isSameAsJson(value, json) && json;
+}
 
 /** Copies bytes, because devalue would store the whole buffer behind a view. */
 function copyOfBytes(value: object, bytes: Uint8Array): unknown {
@@ -29,10 +40,18 @@ function withoutClasses(whole: unknown): unknown {
   // Each part takes at least one byte.
   let room = NOTES_BYTES_MAX;
   const isData = (value: unknown): boolean => typeof value !== 'function' && typeof value !== 'symbol';
+  const holders = new Set<unknown>();
   const convert = (value: unknown): unknown => {
+    if (holders.has(value)) throw new Error('it contains itself');
+    holders.add(value);
+    const converted = convertPart(value);
+    holders.delete(value);
+    return converted;
+  };
+  const convertPart = (value: unknown): unknown => {
     const bytes = bytesIn(value);
     room -= 1 + (bytes?.length ?? 0);
-    if (room < 0) throw new Error(`it contains itself, or has more than ${NOTES_BYTES_MAX} bytes`);
+    if (room < 0) throw new Error(`it has more than ${NOTES_BYTES_MAX} bytes`);
     if (Object(value) !== value && isData(value)) return value;
     if (bytes !== undefined) return copyOfBytes(value as object, bytes);
     if (types.isDate(value)) return new Date(value.getTime());
@@ -57,14 +76,13 @@ export function savedValueOf(given: unknown): SavedValue {
   if (value === undefined) return { json: undefined };
   const json = longJsonText(value);
   // A long integer in JSON would be read as a `bigint`.
-  if (!/\d{16}/.test(json.replace(/"(?:[^"\\]|\\.)*"|\.\d+/g, '')) && isDeepStrictEqual(JSON.parse(json), value))
-    return { json };
+  if (!/\d{16}/.test(json.replace(/"(?:[^"\\]|\\.)*"|\.\d+/g, '')) && isSameAsJson(value, json)) return { json };
   // The second conversion escapes halves of surrogate pairs.
-  return { json, exact: JSON.stringify(JSON.parse(stringify(value, { Buffer: base64Of }))) };
+  return { json, exact: JSON.stringify(JSON.parse(stringify(value, { Buffer: base64Of, List: jsonOfList }))) };
 }
 
 /** Returns a new copy of the value. */
 export function valueIn({ json, exact }: SavedValue): unknown {
-  if (exact !== undefined) return unflatten(JSON.parse(exact), { Buffer: bufferOf });
+  if (exact !== undefined) return unflatten(JSON.parse(exact), { Buffer: bufferOf, List: json => JSON.parse(json) });
   return json === undefined ? undefined : JSON.parse(json);
 }

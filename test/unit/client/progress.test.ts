@@ -83,6 +83,27 @@ it('keeps a value that has no room for its JSON beside it', async () => {
   ]);
 });
 
+it.each([new Date(0), undefined])('has as much room for a list beside %s as its JSON needs', async other => {
+  const value = { other, ids: Array.from({ length: 550 }, (_, i) => 100_000 + i) };
+  const [stepping, saving] = [attempts(), attempts()];
+  await stepping().step('load', () => value);
+  await saving().save(value, undefined);
+  expect([await stepping().step('load', expect.unreachable), saving().value]).toStrictEqual([value, value]);
+});
+
+it('says that a result contains itself, and saves one that has a part twice', async () => {
+  const warnings: string[] = [];
+  const progress = new Progress(
+    undefined,
+    async () => true,
+    text => warnings.push(text),
+  );
+  const part: { self?: unknown } = {};
+  await progress.step('twice', () => [part, part]);
+  await progress.step('cycle', () => Object.assign(part, { self: [part] }));
+  expect(warnings).toEqual([expect.stringMatching(/'cycle' is dropped.*: it contains itself$/)]);
+});
+
 it('has room for as many steps without a result as their names allow', async () => {
   const next = attempts();
   const first = next();
