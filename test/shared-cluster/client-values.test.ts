@@ -160,6 +160,7 @@ it('refuses options for a call that has none, and a limit without a value', asyn
     [jobs, 'pause', only],
     [jobs, 'counts', only],
     [jobs, 'schedule', 'hourly', { every: '1h' }, 1, { group: 'acme' }],
+    [jobs, 'unschedule', 'hourly', only],
     [job, 'cancel', only],
     [warren, 'existingQueue', 'narrow', { durable: true }],
     [warren, 'close', { timeoutMs: 1 }],
@@ -179,6 +180,9 @@ it('refuses each option that cannot take effect', async () => {
     'without maxPriority': () => jobs.publish(1, { priority: 1 }),
     'allows only 2': () => jobs.publish(1, { attempts: 3 }),
     'may have lost digits': () => jobs.publish(1, { id: (2 ** 60) as never }),
+    "the header 'account' is 1152921504606847000": () => jobs.queue.countUnfinished({ account: (2 ** 60) as never }),
+    'id must be a string, not a Date': () => jobs.publish(1, { id: new Date(1) as never }),
+    'key must be a string, not an Array': () => jobs.publish(1, { key: ['acme', { order: 1 }] as never }),
     'zone has no effect': () => jobs.schedule('hourly', { every: '1h', zone: 'Europe/Berlin' }, 1),
     "'at[0].due' in the data is an invalid date": () =>
       jobs.schedule('hourly', { every: '1h' }, { at: [{ due: new Date(Number.NaN) }] }),
@@ -200,6 +204,16 @@ it('learns that another program has raised the attempts of a queue, and keeps th
   await warren.jobs('raised', { attempts: 5 });
   await Promise.all([jobs.publish(1, { attempts: 5 }), jobs.publish(2)]);
   expect((await Array.fromAsync(jobs.list())).map(({ data }) => data)).toEqual([1, 2]);
+});
+
+it('does not create a deleted queue without its options when a job asks for more attempts', async () => {
+  await using jobs = lazyJobs(address(), 'deleted', { attempts: 2, groupHeader: 'account' });
+  await jobs.publish(1);
+  await jobs.queue.delete();
+  await expect(jobs.publish(2, { attempts: 3 })).rejects.toThrow('allows only 2');
+  await jobs.publish(3, { group: 'acme' });
+  const declared = await warren.jobs('deleted', { groupHeader: 'account' });
+  expect(await declared.counts()).toMatchObject({ waiting: 1 });
 });
 
 it('has the types in which values arrive', async () => {

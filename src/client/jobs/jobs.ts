@@ -186,8 +186,11 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   }
 
   async #readArguments(): Promise<void> {
-    // If no node answers, the known limit decides.
-    const declared = await declareJobQueue(this.#broker.link, this.queue.name, {}).catch(() => undefined);
+    // A declaration would create a deleted queue without its options. If it is deleted, or no node answers, the known limit decides.
+    const declared = await this.queue
+      .count()
+      .then(() => declareJobQueue(this.#broker.link, this.queue.name, {}))
+      .catch(() => undefined);
     Object.assign(this.#arguments, declared?.effective);
     this.#reading = undefined;
   }
@@ -329,9 +332,12 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   }
 
   /** Deletes the schedule with this name, if it exists. */
-  unschedule(name: string): Promise<void> {
+  unschedule(name: string, ...none: []): Promise<void> {
     const { link } = this.#broker;
-    const unschedule = async (): Promise<void> => void (await link.api('DELETE', this.#schedulePath(name)));
+    const unschedule = async (): Promise<void> => {
+      noOptions('unschedule', none);
+      await link.api('DELETE', this.#schedulePath(name));
+    };
     return mayBeUnawaited('unschedule', unschedule(), link.notices);
   }
 

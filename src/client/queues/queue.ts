@@ -17,6 +17,7 @@ import {
   noOptions,
   record,
   shortText,
+  text,
 } from '../values/checks.ts';
 import { invalid } from '../values/errors.ts';
 import { table, toFields, type Value } from '../values/fields.ts';
@@ -97,7 +98,10 @@ export class Queue {
   /** Counts the messages in the queue that have all these header values, including delayed and unacknowledged messages. */
   async countUnfinished(headers: Readonly<Record<string, string>>): Promise<number> {
     const where = record<typeof headers>('headers', headers ?? {});
-    for (const name of Object.keys(where)) if (where[name] == null) throw invalid(`the header '${name}' has no value`);
+    for (const [name, value] of Object.entries<unknown>(where)) {
+      if (value == null) throw invalid(`the header '${name}' has no value`);
+      if (typeof value === 'number') text(`the header '${name}'`, value);
+    }
     return countUnfinished(this.#broker.link, this.name, where);
   }
 

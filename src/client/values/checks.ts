@@ -30,15 +30,18 @@ export function refuse(name: string, wanted: string, value: unknown): never {
 
 export const anything = <Value>(_name: string, value: unknown): Value => value as Value;
 
-/** Accepts strings, numbers, and objects with their own `toString`, such as the ids of databases. */
+/**
+ * Accepts strings, numbers, and objects with their own `toString`, such as the ids of databases. It refuses a `Date`, whose text lacks the
+ * milliseconds and depends on the time zone.
+ */
 export const text: Check<string> = (name, value) => {
   if (typeof value === 'string') return value;
   if (typeof value === 'number' && Number.isInteger(value) && !Number.isSafeInteger(value))
     throw invalid(`${name} is ${value}, a number that may have lost digits: pass a string or a bigint`);
   const isScalar = Number.isFinite(value) || typeof value === 'bigint' || typeof value === 'boolean';
-  const hasText = typeof value === 'object' && typeof value?.toString === 'function';
+  const hasText = typeof value === 'object' && typeof value?.toString === 'function' && !types.isDate(value);
   const converted = isScalar || hasText ? String(value) : undefined;
-  return converted === undefined || converted.startsWith('[object ') ? refuse(name, 'a string', value) : converted;
+  return converted === undefined || converted.includes('[object ') ? refuse(name, 'a string', value) : converted;
 };
 
 export const textUpTo =
