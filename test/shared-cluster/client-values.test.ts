@@ -197,6 +197,9 @@ it('refuses each option that cannot take effect', async () => {
   for (const [text, call] of Object.entries(refusals))
     await expect(call()).rejects.toMatchObject({ code: 'INVALID', message: expect.stringContaining(text) });
   expect(await jobs.counts()).toMatchObject({ waiting: 0 });
+  // The refused call has created no queue that its correction would differ from.
+  await warren.jobs('ungrouped', { groupConcurrency: 2, groupHeader: 'account' });
+  await warren.jobs('ungrouped', { groupConcurrency: 3 });
 });
 
 it('learns that another program has raised the attempts of a queue, and keeps the order of its jobs', async () => {
