@@ -70,12 +70,24 @@ export class Queue {
   }
 
   /** Binds the queue to an exchange, so that it receives the messages that match the routing key or the arguments. */
-  async bind(exchange: string, routingKey?: string, args?: Readonly<Record<string, Value>>): Promise<void> {
+  async bind(
+    exchange: string,
+    routingKey?: string,
+    args?: Readonly<Record<string, Value>>,
+    ...none: []
+  ): Promise<void> {
+    noOptions('bind', none);
     await this.#broker.link.call('bindQueue', this.#binding(exchange, routingKey, args));
   }
 
   /** Removes the binding that `bind` has created with the same exchange, routing key and arguments. */
-  async unbind(exchange: string, routingKey?: string, args?: Readonly<Record<string, Value>>): Promise<void> {
+  async unbind(
+    exchange: string,
+    routingKey?: string,
+    args?: Readonly<Record<string, Value>>,
+    ...none: []
+  ): Promise<void> {
+    noOptions('unbind', none);
     await this.#broker.link.call('unbindQueue', this.#binding(exchange, routingKey, args));
   }
 

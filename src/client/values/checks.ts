@@ -44,10 +44,17 @@ export const text: Check<string> = (name, value) => {
   return converted === undefined || converted.includes('[object ') ? refuse(name, 'a string', value) : converted;
 };
 
+/** A string that is sent as UTF-8, where half a surrogate pair would become U+FFFD. */
+export const unicodeText: Check<string> = (name, value) => {
+  const given = text(name, value);
+  if (!given.isWellFormed()) throw invalid(`${name} has half a surrogate pair: call toWellFormed() on it`);
+  return given;
+};
+
 export const textUpTo =
   (bytesMax: number): Check<string> =>
   (name, value) => {
-    const given = text(name, value);
+    const given = unicodeText(name, value);
     if (given.length * 3 <= bytesMax || Buffer.byteLength(given) <= bytesMax) return given;
     throw invalid(`${name} has ${Buffer.byteLength(given)} bytes; at most ${bytesMax}`);
   };

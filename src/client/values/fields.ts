@@ -2,7 +2,7 @@ import type { FieldValue as WireValue } from '../../gen/warren/v1/message_pb.ts'
 import { newFieldValue } from '../../grpc-wire/message-wire.ts';
 import { setOwn } from '../../lib/maps.ts';
 import { bytesIn, hidesContent, isError } from './bodies.ts';
-import { classOf, date, described, record } from './checks.ts';
+import { classOf, date, described, record, unicodeText } from './checks.ts';
 import { invalid, messageOf } from './errors.ts';
 
 /** The value of a header or an argument. Whole numbers are sent as integers, and a `Date` as a timestamp in whole seconds. */
@@ -32,7 +32,7 @@ function toWire(name: string, value: Value, depth: number): WireValue['value'] {
   if (value === null) return { case: 'void', value: { $typeName: 'warren.v1.Void' } };
   switch (typeof value) {
     case 'string':
-      return { case: 'string', value };
+      return { case: 'string', value: unicodeText(`'${name}'`, value) };
     case 'boolean':
       return { case: 'boolean', value };
     case 'bigint':
@@ -47,6 +47,9 @@ function toWire(name: string, value: Value, depth: number): WireValue['value'] {
   const bytes = bytesIn(value);
   if (bytes !== undefined) return { case: 'bytes', value: bytes };
   if (isError(value) && hidesContent(value)) return { case: 'string', value: messageOf(value) };
+  // Such an object, as a URL or a decimal number, is more than its properties.
+  const { toJSON } = Object(value) as { toJSON?: unknown };
+  if (typeof toJSON === 'function' && depth < DEPTH_MAX) return toWire(name, toJSON.call(value), depth + 1);
   if (typeof value !== 'object' || hidesContent(value))
     throw invalid(`'${name}' is ${described(value)}, which no header or argument can be`);
   if (depth >= DEPTH_MAX)
