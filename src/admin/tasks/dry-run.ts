@@ -40,7 +40,7 @@ export interface DryRunPage {
 }
 
 export interface DryRunDependencies extends AskingDependencies {
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'settings'>;
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'settings' | 'router'>;
   readonly clock: Pick<Clock, 'wallMs' | 'after'>;
 }
 

@@ -5,8 +5,8 @@
  *
  * - a routing key or a reply address names the job queue;
  * - the user sets a dead-letter target that leads there;
- * - the user sends a message to a queue whose dead letters lead there. Nobody is logged in when a message expires, so this is checked when
- *   it enters. That also covers targets which were set before the job queue became one.
+ * - the user sends a message to a queue whose dead letters lead there, also by way of other exchanges. Nobody is logged in when a message
+ *   expires, so this is checked when it enters. That also covers targets which were set before the job queue became one.
  *
  * Before the cluster has version 78, nothing is refused, and the user is noted for `warren status` instead.
  */
@@ -26,6 +26,7 @@ import {
   jobQueueOf,
   jobQueuesAt,
   jobQueuesBehind,
+  type Sender,
   type WaysGateway,
   type WritableJobQueues,
 } from './job-queue-ways.ts';
@@ -52,22 +53,39 @@ const KEYS_MAX = 1_000;
 /** What STOMP, AMQP 1.0 and Spring put before the name of a queue in a reply address. */
 const QUEUE_PATH = /^\/(?:(?:amq\/queue|queues?|reply-queue)\/)?/;
 
+/** What is known about the dead letters of queues that the user reaches in one way: by name, or by a binding. */
+class KnownQueues {
+  readonly isLed: boolean;
+  /** Whether the dead letters of a queue reach no forbidden job queue, whatever the message is. */
+  readonly open = new WeakMap<QueueRecord, boolean>();
+  /** For other queues, the routing keys with which they reach none, each after the id of its queue. */
+  readonly openKeys = new Set<string>();
+  /** A route that has only open queues. */
+  lastRoute: Route | undefined;
+
+  constructor(isLed: boolean) {
+    this.isLed = isLed;
+  }
+}
+
 export class JobQueueAccess {
   readonly #user: JobAccessUser;
+  readonly #sender: Sender;
   readonly #gateway: JobAccessGateway;
   /** Routing keys that name no job queue, or one that the user may write. */
   readonly #openKeys = new Set<string>();
   #lastKey: string | undefined;
-  /** Queues whose dead letters reach no forbidden job queue, whatever the message is. */
-  #openQueues = new WeakSet<QueueRecord>();
-  #lastRoute: Route | undefined;
-  /** The versions of permissions, parameters and queues for which these answers hold. */
+  #known: Readonly<Record<'named' | 'bound', KnownQueues>> | undefined;
+  /** Whether the user may write all job queues, so that no way needs to be followed. */
+  #writesAll: boolean | undefined;
+  /** The versions of permissions, parameters and topology for which these answers hold. The counters are replaced with each declaration. */
   #permissions = -1;
   #parameters = -1;
-  #nextQueue = -1;
+  #counters: object | undefined;
 
   constructor(user: JobAccessUser, gateway: JobAccessGateway) {
     this.#user = user;
+    this.#sender = { vhost: user.vhost, mayConfigure: queue => user.allows('configure', queue) };
     this.#gateway = gateway;
   }
 
@@ -92,21 +110,23 @@ export class JobQueueAccess {
     return this.key(address) ?? this.key(name) ?? this.key(attempt(() => decodeURIComponent(name)) ?? name);
   }
 
-  /** Checks where the queues of a route send their dead letters. Called for each message; the same route again costs four comparisons. */
+  /** Checks where the queues of a route send their dead letters. Called for each message; the same route again costs six comparisons. */
   route(route: Route, message: AddressedMessage): BrokerError | undefined {
     this.#refresh();
-    if (route === this.#lastRoute) return undefined;
+    this.#known ??= { named: new KnownQueues(false), bound: new KnownQueues(true) };
+    const known = message.exchange === DEFAULT_EXCHANGE ? this.#known.named : this.#known.bound;
+    if (route === known.lastRoute) return undefined;
     const last = route.at(-1);
     const isDelayed = last !== undefined && isDelayQueue(last.id);
     const queues = isDelayed ? this.#gateway.router.routeAtOnce(this.#user.vhost, message.exchange, message) : route;
     let isOpen = !isDelayed;
     for (const queue of queues) {
-      if (this.#isOpen(queue)) continue;
+      if (this.#isOpen(queue, known)) continue;
       isOpen = false;
-      const refused = this.#checkDeadLetters(queue, message);
+      const refused = this.#checkDeadLetters(queue, message, known);
       if (refused !== undefined) return refused;
     }
-    if (isOpen) this.#lastRoute = route;
+    if (isOpen) known.lastRoute = route;
     return undefined;
   }
 
@@ -117,12 +137,12 @@ export class JobQueueAccess {
 
   /** Checks a queue into which the user moves or copies stored messages, whose routing keys can be any. */
   target(queue: string): BrokerError | undefined {
-    return this.#check(jobQueuesAt(this.#gateway, this.#user.vhost, queue));
+    return this.#check(jobQueuesAt(this.#gateway, this.#sender, { queue }));
   }
 
   /** Checks a dead-letter target that the user sets. */
   deadLetterWay(way: DeadLetterWay | undefined): BrokerError | undefined {
-    return this.#check(jobQueuesBehind(this.#gateway, this.#user.vhost, way));
+    return this.#check(jobQueuesBehind(this.#gateway, this.#sender, way));
   }
 
   /** For a redrive, whose messages name their own targets. Undefined while nothing is refused. */
@@ -133,26 +153,31 @@ export class JobQueueAccess {
     return 2 * only.length < all.length ? { only } : { except: all.filter(name => !this.#mayWrite(name)) };
   }
 
-  #isOpen(queue: QueueRecord): boolean {
-    const way = this.#gateway.settings.of(queue).deadLetter;
-    if (way?.exchange !== DEFAULT_EXCHANGE || this.#openQueues.has(queue)) return true;
-    // The owner of a job queue decides where its failed jobs go.
-    const isOpen =
-      jobQueueOf(this.#gateway, queue.vhost, queue.name) !== undefined ||
-      (way.routingKey !== undefined &&
-        jobQueuesBehind(this.#gateway, queue.vhost, way).every(name => this.#mayWrite(name)));
-    if (isOpen) this.#openQueues.add(queue);
+  #isOpen(queue: QueueRecord, { open, isLed }: KnownQueues): boolean {
+    if (this.#gateway.settings.of(queue).deadLetter === undefined) return true;
+    this.#writesAll ??= allJobQueues(this.#gateway, queue.vhost).every(name => this.#mayWrite(name));
+    if (this.#writesAll) return true;
+    let isOpen = open.get(queue);
+    if (isOpen === undefined) {
+      // The job queue itself is checked with the routing key.
+      isOpen =
+        jobQueueOf(this.#gateway, queue.vhost, queue.name) !== undefined ||
+        jobQueuesAt(this.#gateway, this.#sender, { queue: queue.name, isLed }).every(name => this.#mayWrite(name));
+      open.set(queue, isOpen);
+    }
     return isOpen;
   }
 
-  #checkDeadLetters(queue: QueueRecord, message: AddressedMessage): BrokerError | undefined {
-    const way = this.#gateway.settings.of(queue).deadLetter!;
-    // The owner of another queue has bound it, and has chosen its target. The publisher has chosen neither.
-    const isBound = message.exchange !== DEFAULT_EXCHANGE && !this.#user.allows('configure', queue.name);
-    if (isBound && way.routingKey !== undefined) return undefined;
+  #checkDeadLetters(queue: QueueRecord, message: AddressedMessage, known: KnownQueues): BrokerError | undefined {
     // A dead letter follows the header CC even if the protocol of its publisher does not.
     const keys = [message.routingKey, ...message.moreRoutingKeys, ...textsOf(message.headers()?.get('CC'))];
-    return this.#check(jobQueuesBehind(this.#gateway, queue.vhost, way, keys));
+    const id = keys.length === 1 ? `${queue.id} ${message.routingKey}` : undefined;
+    if (id !== undefined && known.openKeys.has(id)) return undefined;
+    const reached = jobQueuesAt(this.#gateway, this.#sender, { queue: queue.name, keys, isLed: known.isLed });
+    if (!reached.every(name => this.#mayWrite(name))) return this.#check(reached);
+    if (known.openKeys.size >= KEYS_MAX) known.openKeys.clear();
+    if (id !== undefined) known.openKeys.add(id);
+    return undefined;
   }
 
   #check(jobQueues: readonly string[]): BrokerError | undefined {
@@ -177,14 +202,16 @@ export class JobQueueAccess {
   #refresh(): void {
     const permissions = this.#user.identity.version;
     const parameters = this.#gateway.parameters.version;
-    const { nextQueue } = this.#gateway.topology.counters;
-    if (permissions === this.#permissions && parameters === this.#parameters && nextQueue === this.#nextQueue) return;
+    const { counters } = this.#gateway.topology;
+    const hasSameRules = permissions === this.#permissions && parameters === this.#parameters;
+    if (hasSameRules && counters === this.#counters) return;
+    this.#counters = counters;
+    this.#known = undefined;
+    if (hasSameRules) return;
     this.#permissions = permissions;
     this.#parameters = parameters;
-    this.#nextQueue = nextQueue;
+    this.#writesAll = undefined;
     this.#openKeys.clear();
     this.#lastKey = undefined;
-    this.#openQueues = new WeakSet();
-    this.#lastRoute = undefined;
   }
 }

@@ -1,4 +1,8 @@
-/** Finds the job queues that a message reaches through the default exchange, directly or as a dead letter. */
+/**
+ * Finds the job queues that a message reaches through the default exchange, directly or as a dead letter. Dead letters are followed through
+ * all exchanges. A step that others have chosen needs no permission of the sender: a binding, or a dead-letter key that leads on from a bound
+ * queue, if the sender may configure neither that queue nor the one that has set the key.
+ */
 import { queueOfFailed } from '../../message/failed-queue.ts';
 import type { DeadLetterTarget, QueueConfig } from '../../queue/commands/queue-config.ts';
 import { JOB_SETTINGS } from '../policies/parameter-records.ts';
@@ -6,18 +10,37 @@ import type { ParametersView } from '../policies/parameters.ts';
 import type { Policies } from '../policies/policies.ts';
 import { DEFAULT_EXCHANGE } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
+import type { Router } from '../routing/router.ts';
 import type { TopologyView } from '../topology/topology.ts';
 
 export interface WaysGateway {
   readonly topology: TopologyView;
+  readonly router: Pick<Router, 'possibleQueues'>;
   readonly parameters: ParametersView;
   readonly settings: { readonly policies: Policies; of(queue: QueueRecord): QueueConfig };
 }
 
 export type DeadLetterWay = Pick<DeadLetterTarget, 'exchange' | 'routingKey'>;
 
-/** A dead letter is followed through this many queues. A longer chain counts as leading to every job queue. */
+export interface Sender {
+  readonly vhost: string;
+  mayConfigure(queue: string): boolean;
+}
+
+/** A message that enters a queue. */
+export interface Arrival {
+  readonly queue: string;
+  /** Its routing keys; undefined if they can be any. */
+  readonly keys?: readonly string[] | undefined;
+  /** Whether others have chosen this queue for it. Otherwise the sender has named the queue. */
+  readonly isLed?: boolean;
+  /** Whether its key is the dead-letter key of a queue that the sender may not configure. */
+  readonly hasOwnersKey?: boolean;
+}
+
+/** Dead letters are followed through this many queues in a row, and in this many steps. Ways beyond that count as leading to every job queue. */
 const CHAIN_MAX = 100;
+const STEPS_MAX = 50_000;
 
 /** The job queue that has this name. `NAME.failed` counts as `NAME`, because a redrive leads from there to the workers. */
 export function jobQueueOf({ parameters }: WaysGateway, vhost: string, queue: string): string | undefined {
@@ -27,41 +50,67 @@ export function jobQueueOf({ parameters }: WaysGateway, vhost: string, queue: st
 export const allJobQueues = ({ parameters }: WaysGateway, vhost: string): string[] =>
   parameters.list().flatMap(one => (one.vhost === vhost && one.component === JOB_SETTINGS ? one.name : []));
 
-/**
- * The job queues that messages reach if they are put into this queue. `keys` are their routing keys, which decide if the queue dead-letters
- * without a key of its own; undefined if they can be any.
- */
-export function jobQueuesAt(gateway: WaysGateway, vhost: string, name: string, keys?: readonly string[]): string[] {
-  const own = jobQueueOf(gateway, vhost, name);
-  return own === undefined ? jobQueuesBehind(gateway, vhost, deadLetterWayOf(gateway, vhost, name), keys) : [own];
+/** The job queues whose write permission the sender of a message needs. */
+export const jobQueuesAt = (gateway: WaysGateway, sender: Sender, arrival: Arrival): string[] =>
+  follow(gateway, sender, [arrival]);
+
+/** Like `jobQueuesAt`, for any dead letter with a target that the sender sets. */
+export function jobQueuesBehind(gateway: WaysGateway, sender: Sender, way: DeadLetterWay | undefined): string[] {
+  if (way === undefined) return [];
+  const keys = way.routingKey === undefined ? undefined : [way.routingKey];
+  const first = arrivalsOf(gateway, sender.vhost, { exchange: way.exchange, keys, isLed: false, hasOwnersKey: false });
+  return first === undefined ? allJobQueues(gateway, sender.vhost) : follow(gateway, sender, first);
 }
 
-/** The job queues that dead letters with this target reach. `keys`: see `jobQueuesAt`. */
-export function jobQueuesBehind(
-  gateway: WaysGateway,
-  vhost: string,
-  way: DeadLetterWay | undefined,
-  keys?: readonly string[],
-): string[] {
-  if (way?.exchange !== DEFAULT_EXCHANGE) return [];
-  const first = way.routingKey === undefined ? keys : [way.routingKey];
-  if (first === undefined) return allJobQueues(gateway, vhost);
-  const names = new Set(first);
-  const found: string[] = [];
-  for (const name of names) {
-    if (names.size > first.length + CHAIN_MAX) return allJobQueues(gateway, vhost);
-    const own = jobQueueOf(gateway, vhost, name);
-    const next = own === undefined ? deadLetterWayOf(gateway, vhost, name) : undefined;
-    if (own !== undefined) found.push(own);
-    // Without a key of its own, this queue only repeats keys that are in `names` already.
-    if (next?.exchange === DEFAULT_EXCHANGE && next.routingKey !== undefined) names.add(next.routingKey);
+/** A dead letter that enters an exchange. `isLed` is for the default exchange, because a binding always leads it. */
+type Departure = Required<Omit<Arrival, 'queue'>> & { readonly exchange: string };
+
+function follow(gateway: WaysGateway, sender: Sender, first: readonly Arrival[]): string[] {
+  const { vhost } = sender;
+  const found = new Set<string>();
+  const followed = new Set<string>();
+  let steps = 0;
+  for (let [arrivals, length] = [first, 0]; arrivals.length > 0; length++) {
+    const next: (readonly Arrival[])[] = [];
+    for (const arrival of arrivals) {
+      const jobQueue = jobQueueOf(gateway, vhost, arrival.queue);
+      if (jobQueue !== undefined && !arrival.isLed) found.add(jobQueue);
+      // The owner of a job queue decides where its failed jobs go.
+      const departure = jobQueue === undefined ? departureOf(gateway, sender, arrival) : undefined;
+      if (departure === undefined) continue;
+      // The keys of the sender stay the same all the way, and may be many.
+      const id = JSON.stringify({ ...departure, keys: departure.keys === first[0]!.keys || departure.keys });
+      if (followed.has(id)) continue;
+      followed.add(id);
+      const reached = arrivalsOf(gateway, vhost, departure);
+      steps += (reached?.length ?? 0) + (departure.keys?.length ?? 0);
+      if (reached === undefined || length > CHAIN_MAX || steps > STEPS_MAX) return allJobQueues(gateway, vhost);
+      next.push(reached);
+    }
+    arrivals = next.flat();
   }
-  return found;
+  return [...found];
 }
 
-function deadLetterWayOf({ topology, settings }: WaysGateway, vhost: string, name: string): DeadLetterWay | undefined {
-  const queue = topology.queue(vhost, name);
-  return queue && settings.of(queue).deadLetter;
+function departureOf({ topology, settings }: WaysGateway, sender: Sender, arrival: Arrival): Departure | undefined {
+  const queue = topology.queue(sender.vhost, arrival.queue);
+  const way = queue && settings.of(queue).deadLetter;
+  if (way === undefined) return undefined;
+  const { exchange, routingKey } = way;
+  const isOthers = !sender.mayConfigure(arrival.queue);
+  const hasOwnersKey = routingKey === undefined ? arrival.hasOwnersKey === true : isOthers;
+  const keys = routingKey === undefined ? arrival.keys : [routingKey];
+  const isLed = exchange === DEFAULT_EXCHANGE && arrival.isLed === true && isOthers && hasOwnersKey;
+  return { exchange, keys, isLed, hasOwnersKey };
+}
+
+/** Undefined if the dead letter can name any queue. */
+function arrivalsOf({ router }: WaysGateway, vhost: string, departure: Departure): Arrival[] | undefined {
+  const { exchange, keys, hasOwnersKey } = departure;
+  if (exchange === DEFAULT_EXCHANGE) return keys?.map(queue => ({ queue, keys, isLed: departure.isLed, hasOwnersKey }));
+  return router
+    .possibleQueues(vhost, exchange, keys)
+    .map(({ name }) => ({ queue: name, keys, isLed: true, hasOwnersKey }));
 }
 
 /** The job queues that a user may write, for work that goes on without the user. It is stored as JSON, in the shorter form. */

@@ -21,7 +21,7 @@ interface Move {
  * returns the reason as a string.
  */
 export function redriveTarget(
-  gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'settings'>,
+  gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'settings' | 'router'>,
   { vhost, from, to, writable }: Move,
   properties: BasicProperties,
   { exchange, routingKey }: { readonly exchange: string; readonly routingKey: string },
@@ -33,7 +33,9 @@ export function redriveTarget(
   if (target === undefined) return `queue '${name}' does not exist any more; name another queue`;
   if (writable !== undefined && life !== undefined) {
     const keys = [life.routingKey, ...textsOf(life.properties.headers?.get('CC'))];
-    const forbidden = jobQueuesAt(gateway, vhost, name, keys).find(jobQueue => !isWritable(writable, jobQueue));
+    // The user is not logged in any more, so any queue on the way may be theirs.
+    const reached = jobQueuesAt(gateway, { vhost, mayConfigure: () => true }, { queue: name, keys });
+    const forbidden = reached.find(jobQueue => !isWritable(writable, jobQueue));
     if (forbidden !== undefined) return `job queue '${forbidden}' needs the write permission for its name`;
   }
   return target.id === from ? 'first died in this queue; name another queue' : { target, life };

@@ -13,7 +13,7 @@ import type { RedriveRequest } from '../../service-definitions/requests/redrive-
 import type { Task } from '../../service-definitions/task.ts';
 import type { PumpedMessage } from '../pump/ends.ts';
 
-type Gateway = Pick<ClusterGateway, 'topology' | 'parameters' | 'settings'>;
+type Gateway = Pick<ClusterGateway, 'topology' | 'parameters' | 'settings' | 'router'>;
 
 /** What the earlier queue knows of a message, which continues in the next one. */
 export interface MessagePast {

@@ -1,7 +1,8 @@
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { isWritable } from '../../../../src/broker/access/job-queue-ways.ts';
 import { SessionAccess } from '../../../../src/broker/access/session-access.ts';
 import { StoredIdentity } from '../../../../src/broker/access/stored-users.ts';
+import { redriveTarget } from '../../../../src/broker/operators/redrive-target.ts';
 import { JOB_SETTINGS } from '../../../../src/broker/policies/parameter-records.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { table, text } from '../../../harness/broker/metadata.ts';
@@ -83,4 +84,102 @@ it.each([
   const writable = new SessionAccess({ identity: mailer.identity, vhost: '/' }, gateway).jobQueues.writable()!;
   expect(writable).toEqual(expected);
   expect(['mails', 'payments'].map(name => isWritable(writable, name))).toEqual([true, false]);
+});
+
+describe('dead letters that pass a named exchange', () => {
+  const exchange = (name: string, type = 'fanout', more = {}) => {
+    const flags = { durable: true, autoDelete: false, internal: false };
+    expect(gateway.topology.declareExchange({ vhost: '/', name, type, ...flags, arguments: table(more) }).ok).toBe(
+      true,
+    );
+  };
+  const bind = (source: string, name: string, routingKey = '', kind: 'queue' | 'exchange' = 'queue') => {
+    const ends = { vhost: '/', source, destination: { kind, name }, owner: { ...gateway.self, connection: 0 } };
+    expect(gateway.topology.bind({ ...ends, routingKey, arguments: table({}) }).ok).toBe(true);
+  };
+  const queue = (name: string, to: string, key?: string) =>
+    guest.declare(name, {
+      arguments: table({ 'x-dead-letter-exchange': text(to), ...(key && { 'x-dead-letter-routing-key': text(key) }) }),
+    });
+
+  beforeEach(async () => {
+    const patterns = { configure: '^mails', write: '^(mails|work|amq\\.default$)', read: '^mails' };
+    gateway.access.apply({ kind: 'set-permissions', user: 'mailer', vhost: '/', ...patterns });
+    await queue('mails.old', '', 'payments');
+    await queue('mails.hop', 'mails.x');
+  });
+
+  it.each(['fanout', 'direct', 'topic', 'headers', 'x-random'])(
+    "are refused from the moment that a %s exchange leads them to the user's own queue",
+    type => {
+      exchange('mails.x', type);
+      expect(mailer.publish('mails.hop', 'x')).toBe('routed');
+      bind('mails.x', 'mails.old', 'mails.hop');
+      expect(mailer.publish('mails.hop', 'x')).toMatchObject(REFUSED);
+      expect(guest.publish('mails.hop', 'x')).toBe('routed');
+    },
+  );
+
+  it('are followed through an alternate, a bound exchange and a cycle', async () => {
+    exchange('mails.x', 'direct', { 'alternate-exchange': text('mails.y') });
+    for (const name of ['mails.y', 'mails.z']) exchange(name);
+    bind('mails.y', 'mails.z', '', 'exchange');
+    bind('mails.z', 'mails.hop');
+    expect(mailer.publish('mails.hop', 'x')).toBe('routed');
+    bind('mails.z', 'mails.old');
+    expect(mailer.publish('mails.hop', 'x')).toMatchObject(REFUSED);
+  });
+
+  it('are followed for a move, a redrive and a new dead-letter target', () => {
+    exchange('mails.x');
+    bind('mails.x', 'mails.old');
+    const { jobQueues } = new SessionAccess({ identity: mailer.identity, vhost: '/' }, gateway);
+    expect(jobQueues.target('mails.hop')).toMatchObject(REFUSED);
+    expect(jobQueues.deadLetterWay({ exchange: '', routingKey: 'mails.hop' })).toMatchObject(REFUSED);
+    const death = table({ queue: text('mails.hop'), exchange: text(''), reason: text('rejected') });
+    const headers = table({ 'x-death': { type: 'array', value: [{ type: 'table', value: death }] } });
+    const move = { vhost: '/', from: 0, writable: jobQueues.writable() };
+    expect(redriveTarget(gateway, move, { headers }, { exchange: '', routingKey: 'x' })).toMatch(/'payments' needs/);
+  });
+
+  it('are refused only for the keys that lead to the job queue', async () => {
+    for (const name of ['work', 'mails.x']) exchange(name);
+    bind('work', 'mails.hop');
+    await queue('wait', '');
+    bind('mails.x', 'wait');
+    for (let i = 0; i < 2; i++) {
+      expect(mailer.publish('mails.hop', 'x', { exchange: 'work' })).toBe('routed');
+      expect(mailer.publish('payments', 'x', { exchange: 'work' })).toMatchObject(REFUSED);
+    }
+  });
+
+  it.each([
+    ['a binding', [undefined, 'back', undefined]],
+    ['the key of the waiting queue', [undefined, '', 'payments']],
+    ['the key of the first queue', ['payments', '', undefined]],
+  ] as const)('reach a job queue by %s, which its owner has chosen', async (_, [firstKey, to, key]) => {
+    for (const name of ['retry', 'back']) exchange(name);
+    await queue('first', 'retry', firstKey);
+    await queue('wait', to, key);
+    bind('retry', 'wait');
+    bind('back', 'payments');
+    expect(mailer.publish('first', 'x')).toBe('routed');
+  });
+
+  it('may go to many queues', async () => {
+    exchange('mails.x');
+    for (let i = 0; i < 150; i++) {
+      await queue(`wait${i}`, '', 'mails.hop');
+      bind('mails.x', `wait${i}`);
+    }
+    expect(mailer.publish('mails.hop', 'x')).toBe('routed');
+  });
+
+  it('do not let a user name a queue that is open only by its binding', async () => {
+    exchange('work');
+    await queue('wait', '', 'payments');
+    bind('work', 'wait');
+    expect(mailer.publish('', 'x', { exchange: 'work' })).toBe('routed');
+    expect(mailer.publish('wait', 'x')).toMatchObject(REFUSED);
+  });
 });
