@@ -8,7 +8,7 @@ import type {
 import { QUEUE_TYPE } from '../../broker/arguments/queue-type.ts';
 import { hasQuorumPriorities } from '../../broker/arguments/quorum-priorities.ts';
 import { CLUSTER_ID, CLUSTER_NAME } from '../../broker/policies/cluster-name.ts';
-import { ADDITIVE_POLICY, type Parameter, POLICY } from '../../broker/policies/parameter-records.ts';
+import { ADDITIVE_POLICY, isOperatorsGlobal, type Parameter, POLICY } from '../../broker/policies/parameter-records.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import { parsePolicy } from '../../broker/policies/policy.ts';
 import {
@@ -68,7 +68,7 @@ export function* exportDefinitions(source: ExportSource, vhost: string | undefin
     ),
   );
   if (isWhole) {
-    const ofCluster = own.filter(parameter => parameter.vhost === undefined);
+    const ofCluster = own.filter(isOperatorsGlobal);
     yield* list('global_parameters', map([...ofCluster, ...clusterParameters(source, ofCluster)], globalParameterJson));
   }
   const policies = own.filter(({ component }) => component === POLICY);

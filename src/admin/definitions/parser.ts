@@ -12,6 +12,7 @@ import {
   type Parameter,
   POLICY,
   type PolicyComponent,
+  REMOVED_ACCESS,
   VHOST_LIMITS,
 } from '../../broker/policies/parameter-records.ts';
 import { policyValue, splitSettings, storedDefinition } from '../../broker/policies/policy.ts';
@@ -291,7 +292,7 @@ const checkedParameter = (parameter: Parameter): Definition =>
 
 function parseGlobalParameter(fields: DefinitionFields): Definition {
   const name = fields.text('name');
-  if (!CLUSTER_PARAMETERS.includes(name)) {
+  if (!CLUSTER_PARAMETERS.includes(name) && name !== REMOVED_ACCESS.name) {
     return checkedParameter({ vhost: undefined, component: '', name, value: jsonText(fields.json('value')) });
   }
   return {

@@ -19,6 +19,12 @@ export const AWAITED_DEFINITIONS: Parameter = {
   name: 'first',
   value: 'true',
 };
+/** Records the users and permissions that were removed because a definitions file had lost them. */
+export const REMOVED_ACCESS: ParameterKey = { vhost: undefined, component: '', name: 'internal_removed_access' };
+
+/** Whether this is a global parameter that operators see and set. */
+export const isOperatorsGlobal = ({ vhost, name }: ParameterKey): boolean =>
+  vhost === undefined && name !== REMOVED_ACCESS.name;
 
 /** The components of policies, and their names in texts. */
 export const POLICY_KINDS = {

@@ -7,7 +7,8 @@
  * is newer than the entry. A due entry is tried again at each start, and when an upgrade of the cluster is finished.
  *
  * A node also keeps the names of the users and permissions that it saw last, and removes those that its file has lost, after the import. A
- * node that restarts with its old file has never seen the newer users, so it removes none. What cannot be removed stays due, too.
+ * node that restarts with its old file has never seen the newer users, so it removes none. What cannot be removed stays due, too. The cluster
+ * records each removal, so that only one node makes it (`removals.ts`).
  *
  * Other queues, exchanges and bindings of the file that the cluster lacks are only reported, because an operator may have deleted them.
  */
@@ -23,7 +24,8 @@ import type { Config } from '../config/config.ts';
 import { type DefinitionsFile, type FileEntry, hashOfJson } from './definitions-file.ts';
 import { checkEntries, type EntryImportDependencies, importHarmless, isImported, isUnchanged } from './entry-import.ts';
 import { findMissing, isMissing } from './missing-definitions.ts';
-import { accessIn, isInCluster, type KeptAccess, lackingIn, removeAccess } from './removed-access.ts';
+import { Removals, type RemovalsGateway } from './removals.ts';
+import { type Access, accessIn, isInCluster, type KeptAccess, lackingIn, removeAccess } from './removed-access.ts';
 import { DONE, readSeen, type SeenDefinitions, writeSeen } from './seen-definitions.ts';
 
 /** How often a node compares the cluster with its file. A large file has longer pauses. */
@@ -32,16 +34,15 @@ const REVIEW_MS_PER_ENTRY = 2;
 /** The maximum number of entries that are named. Further ones are only counted. */
 const NAMED_MAX = 5;
 
-type Settings = Pick<Config, 'dataDir' | 'definitionsFile' | 'importChangedDefinitions'>;
+type Settings = Pick<Config, 'nodeName' | 'dataDir' | 'definitionsFile' | 'importChangedDefinitions'>;
 
 export interface ChangedDefinitionsDependencies {
   readonly clock: Pick<Clock, 'after'>;
   readonly logger: Logger;
   readonly nextTurn: () => Promise<void>;
-  /** Undefined while the node has no place in the cluster. */
+  /** Undefined while the node has no place in the cluster. The same applies to `gateway`. */
   readonly management: () => Management | undefined;
-  /** The behaviour version of the cluster. */
-  readonly version: () => number;
+  readonly gateway: () => (RemovalsGateway & { readonly version: number }) | undefined;
 }
 
 interface LeftOut {
@@ -86,12 +87,13 @@ export class ChangedDefinitions {
   import(): void {
     const { logger, nextTurn } = this.#deps;
     const management = this.#deps.management();
-    if (this.#state !== 'due' || management === undefined) return;
+    const removals = this.#removals();
+    if (this.#state !== 'due' || management === undefined || removals === undefined) return;
     this.#state = 'importing';
-    this.#triedVersion = this.#deps.version();
+    this.#triedVersion = this.#version;
     const seen = this.#file?.ok === true ? this.#readSeen() : undefined;
     void this.#import(seen, { management, nextTurn }).then(async leftOut => {
-      this.#kept = await this.#remove(seen, management);
+      this.#kept = await this.#remove(seen, management, removals);
       await this.#findMissing(leftOut, { management, nextTurn });
       if (this.#state === 'closed') return;
       this.#state = management === this.#deps.management() ? 'done' : 'due';
@@ -196,11 +198,32 @@ export class ChangedDefinitions {
     });
   }
 
-  async #remove(seen: SeenDefinitions | undefined, management: Management): Promise<KeptAccess[]> {
-    if (seen === undefined || this.#file?.ok !== true) return [];
-    const removed = lackingIn(this.#entries, seen.access).filter(access => isInCluster(access, management));
-    if (this.#config.importChangedDefinitions) return removeAccess(removed, management, this.#deps.logger);
-    return removed.map(access => ({ access, reason: 'importChangedDefinitions is off' }));
+  async #remove(seen: SeenDefinitions | undefined, management: Management, removals: Removals): Promise<KeptAccess[]> {
+    if (this.#file?.ok !== true) return [];
+    const { logger } = this.#deps;
+    const changed = this.#entries.filter(({ hash }) => seen?.marks.has(hash) === false);
+    await removals.end({ changed: accessIn(changed), all: accessIn(this.#entries) });
+    const isThere = (access: Access): boolean => isInCluster(access, management);
+    const lost = lackingIn(this.#entries, seen?.access ?? []);
+    const due = removals.dueAmong(lost);
+    const madeAgain = [...new Set(lost).difference(new Set(due))].filter(isThere).map(itemName);
+    if (madeAgain.length > 0)
+      logger.info({}, `keeps what was made again after the definitions had removed it: ${listText(madeAgain)}`);
+    const kept = this.#config.importChangedDefinitions
+      ? await removeAccess(due, management, logger)
+      : due.filter(isThere).map(access => ({ access, reason: 'importChangedDefinitions is off' }));
+    // After the removal, so that a crash in between leaves no user who should be gone.
+    await removals.add([...new Set(due).difference(new Set(kept.map(({ access }) => access)))]);
+    return kept;
+  }
+
+  #removals(): Removals | undefined {
+    const gateway = this.#deps.gateway();
+    return gateway && new Removals(gateway, this.#config.nodeName, this.#deps.logger);
+  }
+
+  get #version(): number {
+    return this.#deps.gateway()?.version ?? 0;
   }
 
   #readSeen(): SeenDefinitions | undefined {
@@ -248,10 +271,11 @@ export class ChangedDefinitions {
     const management = this.#deps.management();
     const rest = management ? await this.#reviewLeftOut({ management, nextTurn }) : this.#leftOut;
     if (management) await this.#findMissing(rest, { management, nextTurn });
+    const deleted = new Set(this.#kept.filter(({ access }) => management && !isInCluster(access, management)));
+    if (deleted.size > 0) await this.#removals()?.add([...deleted].map(({ access }) => access));
     if (this.#state === 'closed') return;
-    const keptCount = this.#kept.length;
-    if (management) this.#kept = this.#kept.filter(({ access }) => isInCluster(access, management));
-    if (rest.length < this.#leftOut.length || this.#kept.length < keptCount) this.#record(rest);
+    this.#kept = this.#kept.filter(kept => !deleted.has(kept));
+    if (rest.length < this.#leftOut.length || deleted.size > 0) this.#record(rest);
     this.#leftOut = rest;
     this.#reviewLater();
   }
@@ -259,7 +283,7 @@ export class ChangedDefinitions {
   /** Returns the entries that stay left out. */
   async #reviewLeftOut(deps: EntryImportDependencies): Promise<LeftOut[]> {
     const due = await stillLeftOut(this.#leftOut, deps);
-    const version = this.#deps.version();
+    const version = this.#version;
     if (version <= this.#triedVersion || !this.#config.importChangedDefinitions || this.#state === 'closed') return due;
     const entries = due.map(({ entry }) => entry);
     const rest = await this.#importEntries(entries, deps);
