@@ -9,6 +9,7 @@ import { Topology } from '../../broker/topology/topology.ts';
 import { failed } from '../../lib/result.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
+import { refusalBeforeUpgrade } from '../parameters/later-parameters.ts';
 import { warningsOn } from '../parameters/parameter-warnings.ts';
 import type { ImportDependencies } from './import.ts';
 
@@ -96,6 +97,8 @@ export function unchanging({
     parameters: {
       get: key => parameters.get(key),
       put: async parameter => {
+        const later = refusalBeforeUpgrade(parameter, version);
+        if (later !== undefined) return later;
         const { vhost } = parameter;
         if (vhost !== undefined) copyVhost(vhost);
         const isMissing = vhost !== undefined && access.vhost(vhost) === undefined;

@@ -280,3 +280,23 @@ it('refuses an sslmode that nodes of 1.1.0 do not know until the upgrade is fini
   gateway.version = VERSIONS.v2_0_0;
   expect(await set('?sslmode=prefer')).toMatchObject({ ok: true });
 });
+
+it('refuses such an sslmode in an import and in its dry run, too', async () => {
+  const { management, gateway } = localManagement();
+  const { definitions } = management;
+  const value = {
+    'src-uri': 'postgresql://warren@db/shop?sslmode=prefer',
+    'src-table': 'outbox',
+    'dest-uri': 'amqp://',
+  };
+  const document = JSON.stringify({ parameters: [{ ...PLACE, component: 'shovel', value }] });
+  gateway.version = VERSIONS.v2_0_0 - 1;
+  for (const importer of [definitions.newImport(), definitions.newCheck()]) {
+    expect(await definitions.import(document, undefined, importer)).toMatchObject({
+      value: [{ outcome: 'unsupported', detail: expect.stringMatching(/^sslmode=prefer .*finish-upgrade$/) }],
+    });
+  }
+  expect(management.shovels.find(PLACE)).toBeUndefined();
+  gateway.version = VERSIONS.v2_0_0;
+  expect(await definitions.import(document, undefined)).toMatchObject({ value: [{ outcome: 'created' }] });
+});
