@@ -176,3 +176,16 @@ it('finds the kind of a connection whose first record arrives in pieces', async 
   const tls = new SecretTls(['secret'], false, () => {});
   expect(await tls.probe({ host: HOST, port }, clock)).toMatchObject({ found: 'secure' });
 });
+
+it.each(['GET / HTTP/1.1\r\nHost: warren\r\n\r\n', 'AMQP\0\0\x09\x01', 'PRI * HTTP/2.0\r\n\r\nno preface'])(
+  'hangs up on %j, and goes on',
+  async garbage => {
+    const [a, b] = [await start('a'), await start('b')];
+    const stranger = connect(b.port, HOST).on('error', () => {});
+    stranger.resume().write(garbage);
+    await new Promise(resolve => stranger.once('close', resolve));
+    a.transport.addPeer({ nodeName: 'b', address: b.address });
+    await a.listener.until(() => a.transport.link('b') !== undefined);
+    expect(b.listener.all('refused')).toEqual([]);
+  },
+);

@@ -114,7 +114,9 @@ function whenKindIsKnown(socket: Socket, known: (kind: 'certificate' | 'secret' 
     const hello = isTls ? (socket.read(header.readUInt16BE(3)) as Buffer | null) : Buffer.alloc(0);
     if (hello === null) return;
     socket.off('readable', read);
-    socket.unshift(Buffer.concat([header, hello]));
+    // All goes back as one chunk. HTTP/2 of Node.js throws an uncaught error if a buffered chunk follows one that has ended its session.
+    const rest = (socket.read(socket.readableLength) as Buffer | null) ?? Buffer.alloc(0);
+    socket.unshift(Buffer.concat([header, hello, rest]));
     known(!isTls ? 'plain' : hello.includes(KEY_NAME_PREFIX) ? 'secret' : 'certificate');
   };
   socket.on('error', () => socket.destroy());
