@@ -30,7 +30,7 @@ export interface Sender {
 /** A message that enters a queue. */
 export interface Arrival {
   readonly queue: string;
-  /** Its routing keys; undefined if they can be any. */
+  /** The routing keys of the message; undefined if they can be any. */
   readonly keys?: readonly string[] | undefined;
   /** Whether others have chosen this queue for it. Otherwise the sender has named the queue. */
   readonly isLed?: boolean;

@@ -120,7 +120,7 @@ export class SessionAccess {
     return this.exchange('write', DEFAULT_EXCHANGE) ?? this.jobQueues.target(queue);
   }
 
-  /** It only makes three comparisons while a session publishes to one exchange. */
+  /** Checks a publish, with only three comparisons while a session publishes to one exchange. */
   #publishTo(exchange: string, routingKey: string, moreRoutingKeys?: readonly string[]): BrokerError | undefined {
     const { nextExchange } = this.#topology.counters;
     const isSame = exchange === this.#lastExchange && nextExchange === this.#declared;

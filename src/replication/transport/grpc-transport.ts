@@ -74,7 +74,7 @@ export class GrpcTransport implements Transport {
   readonly #injector: ConnectionInjector;
   readonly #socketServers = new Map<string, SocketServer>();
   readonly #sockets = new Map<string, Socket>();
-  /** Those of `#sockets` that carry TLS. */
+  /** The members of `#sockets` that carry TLS. */
   readonly #encrypted = new WeakSet<Socket>();
   readonly #strangers: UnauthenticatedPeers;
   readonly #dirty: GrpcLink[] = [];

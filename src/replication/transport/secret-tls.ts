@@ -44,7 +44,7 @@ export type SecretProbe =
 export class SecretTls {
   readonly #clients: readonly ConnectionOptions[];
   readonly #protocols: string[];
-  /** It never listens, and has no certificate, so only a caller with a key can finish a handshake. */
+  /** This server never listens, and has no certificate, so only a caller with a key can finish a handshake. */
   readonly #server: Server;
 
   /** `secured` is called for each admitted connection, with the TLS socket. */

@@ -76,7 +76,7 @@ export function parseDatabaseAddress(uri: string): Result<DatabaseAddress, strin
   }
 }
 
-/** A mode that can do without TLS reads no parameters of it, so nobody can take a certificate in the URI for a protection. */
+/** A mode that can do without TLS reads no TLS parameters, because a certificate in the URI would only look like a protection. */
 function tlsOf(mode: SslMode, parameters: UriParameters): DatabaseAddress['tls'] {
   if (mode === 'disable') return undefined;
   const isOptional = mode === 'allow' || mode === 'prefer';
