@@ -175,7 +175,7 @@ async function faults(cluster: ServerCluster, warren: Warren): Promise<Criterion
   writeFileSync(join(cwd, 'runs'), '');
   const runs = (): string[] => readFileSync(join(cwd, 'runs'), 'utf8').split('\n').slice(0, -1);
   const startHandler = () =>
-    new OwnProgram('gunicorn', ['--bind', host, '--threads', `${CONCURRENCY}`, 'sleeping:app'], { cwd });
+    new OwnProgram('gunicorn', ['--bind', host, '--threads', `${CONCURRENCY}`, 'sleeping:app'], { cwd, env });
   const balancer = await startLoadBalancer(cluster);
   const work = workOn('sleeps', balancer.address);
   let handler = startHandler();
