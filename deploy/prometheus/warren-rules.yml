@@ -150,14 +150,6 @@ groups:
           summary: "Messages published at {{ $labels.instance }} match no queue and are dropped"
           description: "A binding is missing, or a publisher uses a wrong exchange or routing key."
 
-      - alert: WarrenJobsLost
-        expr: >-
-          sum by (namespace, job, instance) (increase(rabbitmq_global_messages_dead_lettered_delivery_limit_total{job="warren",dead_letter_strategy="disabled"}[10m])) > 0
-        labels: { severity: warning }
-        annotations:
-          summary: "Poison messages exceeded the delivery limit and are lost: their queue has no dead-letter exchange"
-          description: "warren status reports the queue. A policy with dead-letter-exchange keeps messages that fail later."
-
       - alert: WarrenJobsFailed
         expr: max by (namespace, job) (warren_failed_jobs{job="warren"}) > 0
         labels: { severity: info }

@@ -5,7 +5,7 @@ import type { QueueId } from '../lib/ids.ts';
 import type { Logger } from '../lib/logger.ts';
 import { DeadLetterEnd } from '../queue/commands/commands.ts';
 import type { ShardEffects } from '../queue/commands/effects.ts';
-import type { QueueConfig } from '../queue/commands/queue-config.ts';
+import { configOfDeadLetters, type QueueConfig } from '../queue/commands/queue-config.ts';
 import { DroppingQueues } from './dropping-queues.ts';
 
 export interface DeadLetterWatchDependencies {
@@ -30,7 +30,7 @@ export class DeadLetterWatch {
     for (const deaths of givenUp) {
       const { id, config, reason, isKept, count } = deaths;
       if (config.delays === true) continue;
-      this.counts.add(this.#kindOf(id), strategyOf(config), reason, count);
+      this.counts.add(this.#kindOf(id), strategyOf(isKept ? configOfDeadLetters(config)! : config), reason, count);
       if (!isKept) this.dropping.dropped(deaths, reason, count);
     }
     for (const ended of deadLettersEnded) {

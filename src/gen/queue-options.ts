@@ -12,7 +12,7 @@ export interface QueueArgumentOptions {
   readonly deadLetterExchange?: string;
   /** The routing key with which dead letters are sent. By default, they keep their own. AMQP argument: `x-dead-letter-routing-key`. */
   readonly deadLetterRoutingKey?: string;
-  /** With `at-most-once`, a dead letter is dropped if its target queue is missing or full. Otherwise it waits until it can be delivered. AMQP argument: `x-dead-letter-strategy`. */
+  /** With `at-most-once`, a dead letter is dropped if its target queue is missing or full, and so is a message at its delivery limit in a queue without a dead-letter exchange. Otherwise it waits until it can be delivered. AMQP argument: `x-dead-letter-strategy`. */
   readonly deadLetterStrategy?: 'at-most-once' | 'at-least-once';
   /** The maximum number of waiting messages, including delayed ones. Unacknowledged messages do not count. AMQP argument: `x-max-length`. */
   readonly maxMessages?: number;

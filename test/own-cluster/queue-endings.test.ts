@@ -28,10 +28,10 @@ afterAll(() => cluster.stop());
 const got = async (queue: string): Promise<GetMessage> => (await channel.get(queue)) as GetMessage;
 
 /** One message leaves in each way, and one stays. */
-async function useUp(queue: string, options: object): Promise<void> {
+async function useUp(queue: string, options: object, more = {}): Promise<void> {
   const send = (body: string, rest = {}): boolean => channel.sendToQueue(queue, Buffer.from(body), rest);
   const limits = { 'x-delivery-limit': 1, 'x-queue-type': 'quorum' };
-  await channel.assertQueue(queue, { maxLength: 1, ...options, arguments: limits });
+  await channel.assertQueue(queue, { maxLength: 1, ...options, arguments: { ...limits, ...more } });
   for (const settle of [
     (message: GetMessage) => channel.ack(message),
     (message: GetMessage) => channel.nack(message, false, false),
@@ -53,13 +53,29 @@ async function useUp(queue: string, options: object): Promise<void> {
 const EACH_WAY = { publish: 7, ack: 1, rejected: 1, delivery_limit: 1, maxlen: 1, expired: 1, purged: 1, moved: 0 };
 
 describe('messages that leave a queue', () => {
-  it('are told by the way they left, and those that it gave up are lost without a dead-letter exchange', async () => {
-    await useUp('jobs', {});
+  it('are told by the way they left, and those that it gave up are lost with at-most-once', async () => {
+    await useUp('jobs', {}, { 'x-dead-letter-strategy': 'at-most-once' });
     const { messages, message_stats: stats } = await http.get<QueueJson>('/api/queues/%2F/jobs');
     expect(messages).toBe(1);
     expect(stats).toMatchObject({ ...EACH_WAY, dropped: 4, dead_lettered: 0, cycled: 0 });
     const left = stats.ack! + stats.rejected! + stats.delivery_limit! + stats.maxlen! + stats.expired! + stats.purged!;
     expect(stats.publish).toBe(messages + left);
+  });
+
+  it('are kept at the delivery limit without a dead-letter exchange, until the command in the status makes their queue', async () => {
+    await useUp('plain', {});
+    const row = await http.get<QueueJson>('/api/queues/%2F/plain');
+    expect(row).toMatchObject({ messages: 1, messages_dlx: 1, message_stats: { ...EACH_WAY, dropped: 3 } });
+    await expect
+      .poll(async () => (await runWarren(cluster, 'status')).out)
+      .toContain('warren queues declare plain.failed');
+    await runWarren(cluster, 'queues', 'declare', 'plain.failed');
+    await expect.poll(async () => (await channel.checkQueue('plain.failed')).messageCount).toBe(1);
+    const { properties } = await got('plain.failed');
+    expect(properties.headers).toMatchObject({
+      'x-first-death-reason': 'delivery_limit',
+      'x-first-death-queue': 'plain',
+    });
   });
 
   it('are told with a dead-letter exchange, too, and how many of them wait, have arrived, or are lost', async () => {
@@ -103,8 +119,9 @@ describe('queues that drop messages', () => {
   it('are named by the log, once for each reason, and by the status', async () => {
     const named = cluster.warnings.filter(text => text.startsWith('a queue drops messages'));
     const missing = 'and there is no dead-letter exchange';
-    // Once for each of two queues.
+    // Once for each queue.
     expect(named.sort()).toEqual([
+      `a queue drops messages: rejected by consumers, ${missing}`,
       `a queue drops messages: rejected by consumers, ${missing}`,
       `a queue drops messages: rejected by consumers, ${missing}`,
       `a queue drops messages: returned too often, ${missing}`,
@@ -126,13 +143,13 @@ describe('queues that drop messages', () => {
 
   it('show in the metrics by the names of RabbitMQ', async () => {
     const { text } = await new HttpTestClient(cluster.ports[0]!.metrics, '').ask('GET', '/metrics');
-    const lost = '{queue_type="rabbit_quorum_queue",dead_letter_strategy="disabled"} 2\n';
-    const kept = '{queue_type="rabbit_quorum_queue",dead_letter_strategy="at_least_once"} 2\n';
     for (const reason of ['maxlen', 'expired', 'rejected', 'delivery_limit']) {
-      expect(text).toContain(`rabbitmq_global_messages_dead_lettered_${reason}_total${lost}`);
-      expect(text).toContain(`rabbitmq_global_messages_dead_lettered_${reason}_total${kept}`);
+      const [lost, kept] = reason === 'delivery_limit' ? [2, 3] : [3, 2];
+      const name = `rabbitmq_global_messages_dead_lettered_${reason}_total{queue_type="rabbit_quorum_queue"`;
+      expect(text).toContain(`${name},dead_letter_strategy="disabled"} ${lost}\n`);
+      expect(text).toContain(`${name},dead_letter_strategy="at_least_once"} ${kept}\n`);
     }
-    const confirmed = '{queue_type="rabbit_quorum_queue",dead_letter_strategy="at_least_once"} 4\n';
+    const confirmed = '{queue_type="rabbit_quorum_queue",dead_letter_strategy="at_least_once"} 5\n';
     expect(text).toContain(`rabbitmq_global_messages_dead_lettered_confirmed_total${confirmed}`);
     const monitor = new HttpTestClient(cluster.ports[0]!.metrics, '');
     const each = await monitor.ask('GET', '/metrics/detailed?family=queue_ending_metrics');

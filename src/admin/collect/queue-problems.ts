@@ -1,25 +1,35 @@
 import type { StuckQueue } from '../../broker/operators/cluster-state.ts';
+import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { problemText } from '../../cluster/dead-letter-problem.ts';
 import { mergeByKey } from '../../lib/maps.ts';
+
+/** `missingQueue`: the queue that the dead letters are addressed to by its name, if it does not exist. */
+type Stuck = StuckQueue & { readonly missingQueue?: string | undefined };
 
 /** Dead letters of deleted queues that cannot be sent to one exchange. */
 export type LeftDeadLetters = Omit<StuckQueue, 'queue'>;
 
 /** Returns existing queues whose dead letters this node cannot send. */
-export const stuckQueuesOf = (node: ClusterNode, max: number): readonly StuckQueue[] =>
+export const stuckQueuesOf = (node: ClusterNode, max: number): readonly Stuck[] =>
   [...stuckOnNode(node, false)].slice(0, max);
 
 /** Returns dead letters of deleted queues that this node cannot send. They are added up, because there may be thousands of these queues. */
 export const leftDeadLettersOf = (node: ClusterNode, max: number): readonly LeftDeadLetters[] =>
-  togetherLeft([...stuckOnNode(node, true)].map(({ queue: _, ...deadLetters }) => deadLetters)).slice(0, max);
+  togetherLeft([...stuckOnNode(node, true)].map(({ queue: _, missingQueue: __, ...deadLetters }) => deadLetters)).slice(
+    0,
+    max,
+  );
 
-function* stuckOnNode(node: ClusterNode, areDeleted: boolean): Generator<StuckQueue> {
+function* stuckOnNode(node: ClusterNode, areDeleted: boolean): Generator<Stuck> {
   for (const leader of node.shardLeaders()) {
     for (const { box, trouble, config, isDeleted } of leader.deadLetters.stuck()) {
       if (isDeleted !== areDeleted) continue;
       const { vhost, name: queue, deadLetter } = config;
-      yield { vhost, queue, exchange: deadLetter!.exchange, deadLetters: box.size, reason: problemText(trouble) };
+      const { exchange, routingKey } = deadLetter!;
+      const isMissing = trouble === 'no-route' && exchange === DEFAULT_EXCHANGE && routingKey !== undefined;
+      const reason = problemText(trouble);
+      yield { vhost, queue, exchange, deadLetters: box.size, reason, ...(isMissing && { missingQueue: routingKey }) };
     }
   }
 }

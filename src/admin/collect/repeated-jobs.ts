@@ -124,7 +124,7 @@ export function repeatedJobProblem(job: RepeatedJob): Problem {
     };
   }
   const target = `${queue}.failed`;
-  // Without a dead-letter exchange, the limit would drop the job.
+  // With a dead-letter exchange, rejected jobs are kept, too.
   const route = hasDeadLetterExchange ? {} : { 'dead-letter-exchange': '', 'dead-letter-routing-key': target };
   const policy = JSON.stringify({ [LIMIT]: ADVISED_LIMIT, ...route });
   const pattern = `^${queue.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$`;

@@ -80,10 +80,14 @@ function retentionOf(queueArguments: FieldTable): Retention {
   };
 }
 
+/** Whether the queue may lose messages that it gives up. */
+export const isAtMostOnce = (queueArguments: FieldTable): boolean =>
+  textOf(queueArguments, 'x-dead-letter-strategy') === 'at-most-once';
+
 function deadLetterOf(queueArguments: FieldTable): DeadLetterTarget | undefined {
   const exchange = textOf(queueArguments, 'x-dead-letter-exchange');
   if (exchange === undefined) return undefined;
-  const atMostOnce = textOf(queueArguments, 'x-dead-letter-strategy') === 'at-most-once';
+  const atMostOnce = isAtMostOnce(queueArguments);
   return { exchange, routingKey: textOf(queueArguments, 'x-dead-letter-routing-key'), atMostOnce };
 }
 

@@ -40,7 +40,10 @@ const ofWindow = needs('x-cache-ttl', ({ deduplication }) => deduplication?.wind
 const RULES: ReadonlyMap<string, Rule> = new Map(
   Object.entries({
     'x-dead-letter-routing-key': ofDeadLetters,
-    'x-dead-letter-strategy': ofDeadLetters,
+    'x-dead-letter-strategy': needs(
+      'x-dead-letter-exchange or x-delivery-limit',
+      asked => asked.deadLetter ?? asked.deliveryLimit,
+    ),
     'x-overflow': needs('x-max-length or x-max-length-bytes', ({ length }) => length),
     'x-delayed-retry-min': ofDelays,
     'x-delayed-retry-max': ofDelays,

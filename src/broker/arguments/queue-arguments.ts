@@ -119,7 +119,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-dead-letter-strategy',
     label: 'dead letter strategy',
     meaning:
-      'With `at-most-once`, a dead letter is dropped if its target queue is missing or full. Otherwise it waits until it can be delivered.',
+      'With `at-most-once`, a dead letter is dropped if its target queue is missing or full, and so is a message at its delivery limit in a queue without a dead-letter exchange. Otherwise it waits until it can be delivered.',
     more: 'use/dead-letters.md#at-least-once-dead-lettering',
     value: oneOf(['at-most-once', 'at-least-once'], 'invalid_dlx_strategy'),
     queues: 'message',

@@ -1,14 +1,28 @@
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
-import type { DeadLetterTarget, LengthLimit, QueueConfig } from '../../queue/commands/queue-config.ts';
+import { failedQueueOf } from '../../message/failed-queue.ts';
+import { shortened } from '../../message/text.ts';
+import {
+  type DeadLetterTarget,
+  type LengthLimit,
+  NAME_BYTES_MAX,
+  type QueueConfig,
+} from '../../queue/commands/queue-config.ts';
 import { storedRate } from '../../queue/commands/queue-config-codec.ts';
 import type { Scope } from '../arguments/argument.ts';
-import { argumentSettings, consumerTimeoutMs, deliveryTimeHeader, expiresMs } from '../arguments/asked-settings.ts';
+import {
+  argumentSettings,
+  consumerTimeoutMs,
+  deliveryTimeHeader,
+  expiresMs,
+  isAtMostOnce,
+} from '../arguments/asked-settings.ts';
 import { deadLetterArgumentsOf, declaredDeadLetterArguments } from '../arguments/dead-letter-arguments.ts';
 import { scopesOf } from '../arguments/partition-arguments.ts';
 import { isQuorumQueue, isStream } from '../arguments/queue-type.ts';
 import { QUORUM_PRIORITIES } from '../arguments/quorum-priorities.ts';
 import type { ParametersView } from '../policies/parameters.ts';
 import { Policies, type PolicyParameters } from '../policies/policies.ts';
+import { DEFAULT_EXCHANGE } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { delayQueueConfig, isDelayQueue } from '../topology/delay-queues.ts';
 import { historyQueue, historyRefusal } from '../topology/history-queues.ts';
@@ -145,6 +159,13 @@ export class QueueSettings {
     const { history, deadLetter, length, ...asked } = argumentSettings(effective);
     // Shards of earlier versions do not know this field.
     const rateMax = this.#clusterVersion() >= VERSIONS.failureReasons ? this.rateMaxOf(queue) : undefined;
+    const keepsFailed =
+      this.#clusterVersion() >= VERSIONS.v2_0_0 &&
+      asked.deliveryLimit !== undefined &&
+      deadLetter === undefined &&
+      queue.durable &&
+      exclusiveOwner === undefined &&
+      !isAtMostOnce(effective);
     return {
       vhost,
       name,
@@ -153,6 +174,7 @@ export class QueueSettings {
       ...asked,
       ...(queue.hasPriorities && QUORUM_PRIORITIES),
       deadLetter: deadLetter && this.#withDeclared(deadLetter, queue),
+      ...(keepsFailed && { failedTarget: this.#withDeclared(failedTargetOf(name), queue) }),
       length: length && lengthOfPartition(length, queue),
       // A policy can ask for a history for a queue that cannot have one.
       ...(history !== undefined && historyRefusal(queue) === undefined && { history }),
@@ -162,6 +184,13 @@ export class QueueSettings {
     };
   }
 }
+
+/** The queue `NAME.failed`. A long `NAME` is cut, so that the result is a valid name. */
+const failedTargetOf = (name: string): DeadLetterTarget => ({
+  exchange: DEFAULT_EXCHANGE,
+  routingKey: failedQueueOf(shortened(name, NAME_BYTES_MAX - failedQueueOf('').length)),
+  atMostOnce: false,
+});
 
 /** Each partition of a queue with `x-parts` has an equal share of the limits (R34). */
 export function lengthOfPartition(length: LengthLimit, { partCount }: Pick<QueueRecord, 'partCount'>): LengthLimit {

@@ -331,6 +331,11 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     const before = this.#state.version;
     this.#state.version = Math.max(before, knownVersion(version));
     this.#state.parameters.versionRaised(before);
+    // The defaults of queues depend on the version, and shards take only settings with a higher revision.
+    if (before < VERSIONS.v2_0_0 && this.#state.version >= VERSIONS.v2_0_0) {
+      const vhosts = new Set(Array.from(this.#state.topology.queues(), ({ vhost }) => vhost));
+      for (const vhost of [...vhosts].sort()) this.#state.parameters.settingsChanged(vhost);
+    }
     this.#effects.versionChanged = true;
   }
 

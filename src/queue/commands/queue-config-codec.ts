@@ -34,6 +34,7 @@ interface Fields
       | 'name'
       | 'stream'
       | 'deadLetter'
+      | 'failedTarget'
       | 'length'
       | 'retries'
       | 'deduplication'
@@ -50,6 +51,8 @@ interface Fields
   readonly deadLetterExchange: string | undefined;
   readonly deadLetterKey: string | undefined;
   readonly atMostOnce: boolean | undefined;
+  /** The fields of dead letters describe `failedTarget`. */
+  readonly isFailedTarget: boolean;
   /** Index in `OVERFLOWS`. Undefined: the queue has no length limit. */
   readonly overflow: number | undefined;
   readonly maxMessages: number | undefined;
@@ -145,6 +148,7 @@ const FIELDS = new FlaggedFields<keyof Fields>({
   rateStepMs: { since: 17, as: 'u48', of: 'queues', needs: 'rateThousandths', range: STEPS_MS },
   groupRateStepMs: { since: 17, as: 'u48', of: 'queues', needs: 'groupRateThousandths', range: STEPS_MS },
   rateMaxStepMs: { since: 17, as: 'u48', of: 'queues', needs: 'rateMaxThousandths', range: STEPS_MS },
+  isFailedTarget: { since: 18, as: 'nothing', of: 'queues', needs: 'deadLetterExchange' },
 });
 
 /** The latest version of the format. A configuration is written in the lowest version that has all fields that it needs. */
@@ -166,7 +170,7 @@ export function writeQueueConfig(out: ByteWriter, config: QueueConfig): void {
 }
 
 /** Written out, because composing the object from others takes ten times as long. */
-const fieldsOf = (config: QueueConfig): Fields => ({
+const fieldsOf = (config: QueueConfig, target = config.deadLetter ?? config.failedTarget): Fields => ({
   autoDelete: config.autoDelete,
   exclusive: config.exclusive,
   singleActive: config.singleActive,
@@ -175,9 +179,10 @@ const fieldsOf = (config: QueueConfig): Fields => ({
   stream: config.stream !== undefined,
   maxAgeMs: config.stream?.maxAgeMs,
   maxBytes: config.stream?.maxBytes,
-  deadLetterExchange: config.deadLetter?.exchange,
-  deadLetterKey: config.deadLetter?.routingKey,
-  atMostOnce: config.deadLetter?.atMostOnce,
+  deadLetterExchange: target?.exchange,
+  deadLetterKey: target?.routingKey,
+  atMostOnce: target?.atMostOnce,
+  isFailedTarget: target !== config.deadLetter,
   overflow: config.length && OVERFLOWS.indexOf(config.length.overflow),
   maxMessages: config.length?.maxMessages,
   maxReadyBytes: config.length?.maxBytes,
@@ -205,7 +210,7 @@ const fieldsOf = (config: QueueConfig): Fields => ({
   groupConcurrency: config.groupConcurrency,
   fairTurns: config.fairTurns,
   rateMaxThousandths: config.rateMax && thousandthsOf(config.rateMax),
-  letterArguments: config.deadLetter?.declared,
+  letterArguments: target?.declared,
   trackMs: config.track?.ms,
   trackMax: config.track?.idsMax,
   circuitBreaker: config.circuitBreaker,
@@ -246,6 +251,10 @@ export function readQueueConfig(from: ByteReader): QueueConfig {
 function configOf(vhost: string, name: string, fields: Fields): Required<QueueConfig> {
   const { maxAgeMs, maxBytes, deadLetterExchange: exchange, deadLetterKey: routingKey, atMostOnce, overflow } = fields;
   const length = { maxMessages: fields.maxMessages, maxBytes: fields.maxReadyBytes };
+  const target =
+    exchange === undefined
+      ? undefined
+      : { exchange, routingKey, atMostOnce: atMostOnce === true, declared: fields.letterArguments };
   return {
     vhost,
     name,
@@ -255,10 +264,8 @@ function configOf(vhost: string, name: string, fields: Fields): Required<QueueCo
     messageTtlMs: fields.messageTtlMs,
     expiresMs: fields.expiresMs,
     stream: fields.stream ? { maxAgeMs, maxBytes, maxMessages: fields.keptMessages } : undefined,
-    deadLetter:
-      exchange === undefined
-        ? undefined
-        : { exchange, routingKey, atMostOnce: atMostOnce === true, declared: fields.letterArguments },
+    deadLetter: fields.isFailedTarget ? undefined : target,
+    failedTarget: fields.isFailedTarget ? target : undefined,
     length: overflow === undefined ? undefined : { ...length, overflow: OVERFLOWS[overflow]! },
     deliveryLimit: fields.deliveryLimit,
     revision: fields.revision,

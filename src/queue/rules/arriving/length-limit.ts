@@ -5,7 +5,7 @@ import type { LengthLimit } from '../../commands/queue-config.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { earlierNextToDrop } from '../earlier/earlier-length-limit.ts';
-import { giveUpReady, isDeadLetterBlocked } from '../leaving/give-up.ts';
+import { giveUpReady, lacksRoomForDeadLetters } from '../leaving/give-up.ts';
 import { wake, wakeFirst } from '../waiting/delayed-messages.ts';
 
 /** The waiting and delayed messages that count towards the length limit. `drop-head` ignores deferred ones. */
@@ -33,10 +33,11 @@ export function exceedsLimit(queue: QueueState, limit: LengthLimit, messages: nu
  * limit. After a limit was lowered, there may be too little room for dead letters. The rest follows when these are delivered.
  */
 export function dropSurplus(state: ShardState, queue: QueueState): boolean {
-  const { length } = queue.config;
+  const { length, deadLetter } = queue.config;
   if (length === undefined || length.overflow !== 'drop-head') return true;
   while (exceedsLimit(queue, length, -(queue.totals?.surplus ?? 0), -(queue.totals?.surplusBytes ?? 0))) {
-    if (state.version >= VERSIONS.liveSettings && isDeadLetterBlocked(state, queue)) return true;
+    if (state.version >= VERSIONS.liveSettings && deadLetter !== undefined && lacksRoomForDeadLetters(state, queue))
+      return true;
     if (state.expiriesLeft === 0) {
       reached('shard.surplus-left-over');
       return false;

@@ -3,6 +3,7 @@ import { VERSIONS } from '../../../lib/versions.ts';
 import type { DeathReason } from '../../../message/death-headers.ts';
 import type { FailedAttempt } from '../../../message/failure-reason.ts';
 import { isHistory } from '../../commands/histories.ts';
+import { configOfDeadLetters, type QueueConfig } from '../../commands/queue-config.ts';
 import { NEVER } from '../../commands/shard-time.ts';
 import { ReferenceState } from '../../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
@@ -32,7 +33,9 @@ export function giveUp(
   reason: DeathReason,
   attempt?: FailedAttempt,
 ): boolean {
-  const isKept = queue.config.deadLetter !== undefined && !mayBeLost(state, queue);
+  const { deadLetter, failedTarget } = queue.config;
+  const target = deadLetter ?? (reason === 'delivery_limit' ? failedTarget : undefined);
+  const isKept = target !== undefined && !(target.atMostOnce && queue.deadLetters?.isFull(state) === true);
   const totals = state.totalsOf(queue);
   if (queue.isStream) {
     totals.truncated++;
@@ -44,7 +47,7 @@ export function giveUp(
     if (!isHistory(queue.id)) state.effects.addGivenUp(queue, reason, isKept);
   }
   if (chunk.storage!.tracked !== undefined) {
-    trackEnd(state, queue, chunk, i, reason, attempt, isKept ? queue.config.deadLetter : undefined);
+    trackEnd(state, queue, chunk, i, reason, attempt, isKept ? target : undefined);
   }
   if (isKept) moveToDeadLetters(state, queue, chunk, i, reason, attempt);
   else drop(state, queue, chunk, i);
@@ -121,20 +124,19 @@ function afterRemoval(state: ShardState, queue: QueueState, chunk: ReferenceChun
   scheduleDeadline(state, queue);
 }
 
-/** Whether no message can be given up, because there is no room for dead letters and none may be lost. */
-export const isDeadLetterBlocked = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
-  config.deadLetter?.atMostOnce === false && deadLetters?.isFull(state) === true;
+const losesNoDeadLetter = ({ deadLetter, failedTarget }: QueueConfig): boolean =>
+  (deadLetter ?? failedTarget)?.atMostOnce === false;
+
+/** Whether the room for dead letters is used up, and the queue may lose none. New messages could become further ones. */
+export const lacksRoomForDeadLetters = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
+  losesNoDeadLetter(config) && deadLetters?.isFull(state) === true;
 
 /** Whether consumers wait, because they give up messages faster than the dead letters leave. Publishers go on meanwhile. */
 export const awaitsDeadLetters = ({ timeMs }: ShardState, { config, deadLetters }: QueueState): boolean =>
   deadLetters !== undefined &&
   deadLetters.holdsUntilMs !== NEVER &&
   deadLetters.holdsUntilMs > timeMs &&
-  config.deadLetter?.atMostOnce === false;
-
-function mayBeLost(state: ShardState, queue: QueueState): boolean {
-  return queue.config.deadLetter!.atMostOnce && queue.deadLetters?.isFull(state) === true;
-}
+  losesNoDeadLetter(config);
 
 /** Moves the reference into the dead-letter box. Its share of the body stays in use. */
 function moveToDeadLetters(
@@ -179,7 +181,7 @@ function moveToDeadLetters(
 }
 
 function openDeadLetterBox(state: ShardState, queue: QueueState): DeadLetterBox {
-  const box = new DeadLetterBox(queue.id, queue.config);
+  const box = new DeadLetterBox(queue.id, configOfDeadLetters(queue.config)!);
   box.sizeMax = state.deadLettersMax;
   box.lastNumber = queue.totals?.lettersBefore ?? 0;
   state.deadLetterBoxes.set(queue.id, box);

@@ -1,6 +1,6 @@
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
-import { keepsLast, type QueueConfig } from '../../commands/queue-config.ts';
+import { configOfDeadLetters, keepsLast, type QueueConfig } from '../../commands/queue-config.ts';
 import { WHOLE } from '../../state/canary-deployment.ts';
 import { joinRing } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -70,8 +70,9 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
 
 /** Waiting dead letters go to the new target. If there is no new target, they still go to the last one. */
 function redirectDeadLetters(state: ShardState, { id, config, deadLetters }: QueueState): void {
-  if (deadLetters === undefined || config.deadLetter === undefined) return;
+  const redirected = configOfDeadLetters(config);
+  if (deadLetters === undefined || redirected === undefined) return;
   state.tracker.touch(deadLetters);
-  deadLetters.config = config;
+  deadLetters.config = redirected;
   state.effects.addDeadLetters(id);
 }

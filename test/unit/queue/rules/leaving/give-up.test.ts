@@ -73,6 +73,21 @@ describe('a message that its queue gives up', () => {
     checkInvariants(driver.machine);
   });
 
+  it('is kept only at the delivery limit if the queue has a target only for that, also when the room is used up', () => {
+    const failedTarget = { exchange: '', routingKey: 'jobs.failed', atMostOnce: false };
+    const driver = queueWith({ failedTarget, deliveryLimit: 0 }, { ...STEP_SHARES, letters: 1 });
+    driver.run(ALICE, enqueue('rejected'), enqueue('a'), enqueue('b'), consume(1));
+    driver.restore();
+    driver.run(ALICE, settle(Settlement.discard, 1, 1, 1), settle(Settlement.return, 1, 2, 3));
+    driver.restore();
+    expect(deadLettersOf(driver)).toMatchObject([{ reason: 'delivery_limit', body: 'a' }, { body: 'b' }]);
+    expect(driver.machine.deadLetterBox(QUEUE)!.target).toMatchObject(failedTarget);
+    expect(messages(driver)).toMatchObject({ dead: 2, discarded: 1 });
+    wait(driver, DEAD_LETTERS_MOVING_MS);
+    expect(outcomes(driver.run(ALICE, enqueue('c')))).toEqual([{ kind: 'refused' }]);
+    checkInvariants(driver.machine);
+  });
+
   it('is not lost with its queue', () => {
     const driver = queueWith({ deadLetter, autoDelete: true });
     driver.run(ALICE, enqueue('a'), consume(1));
