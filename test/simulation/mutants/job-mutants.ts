@@ -57,7 +57,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     name: 'acknowledged-failure-succeeds',
     breaks: 'an acknowledgement after a reason counts as a success',
     file: 'src/queue/rules/settling/fate.ts',
-    find: 'failure === undefined ? asked : Settlement.failed',
+    find: 'failure === undefined ? how : Settlement.failed',
     replace: 'asked',
     runsMax,
   },

@@ -1,6 +1,5 @@
 import { assert } from '../../../lib/assert.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
-import { isWebhookTag } from '../../../message/shovel-tags.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
 import { countOf, NEVER_FAILED } from '../../commands/limits.ts';
 import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
@@ -111,7 +110,7 @@ export function listDelivery(
   const count = consumer.isReader
     ? 0
     : countAt(state, chunk.storage!, i) + failureRulesOf(state).flagsOf(state, consumer, chunk.storage!, i);
-  if (consumer.isReader || isWebhookTag(consumer.tag)) list.offsets[list.length] = chunk.positionAt(i);
+  if (consumer.isReader || consumer.role.isWebhook) list.offsets[list.length] = chunk.positionAt(i);
   if (consumer.isReader && state.version >= VERSIONS.v73) list.arrivals[list.length] = chunk.storage!.times![i]!;
   if (shares[i] === LARGE) list.add(consumer.address, number, state.large.get(positions[i]!), count);
   else list.addPlain(consumer.address, number, entries[i]!, positions[i]!, lengths[i]!, count);

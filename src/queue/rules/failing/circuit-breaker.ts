@@ -1,5 +1,4 @@
 import { reached } from '../../../lib/reached.ts';
-import { isShovelTag } from '../../../message/shovel-tags.ts';
 import { Settlement } from '../../commands/commands.ts';
 import {
   CIRCUIT_OPEN_MAX_MS,
@@ -27,11 +26,15 @@ import { hasFailed } from './retry-pause.ts';
  * 5. A consumer that has added N messages to rows without a success of its own is half-open: it gets only probes.
  */
 
-/** An attempt that a worker has ended. */
-export interface Attempt {
+/** A message that a consumer holds, in slot `i` of its chunk. */
+export interface HeldMessage {
   readonly consumer: QueueConsumer;
   readonly chunk: ReferenceChunk;
   readonly i: number;
+}
+
+/** An attempt that a worker has ended. */
+export interface Attempt extends HeldMessage {
   /** `settle` is a success. */
   readonly outcome: Settlement;
   /** The message leaves the queue, although the attempt may have failed. */
@@ -39,6 +42,14 @@ export interface Attempt {
   /** The message reaches the delivery limit if the attempt counts. */
   readonly isLast: boolean;
 }
+
+/** The failures of one endpoint among many say nothing about the others. */
+export const isOfOneEndpoint = ({ consumer, outcome }: Attempt): boolean =>
+  hasFailed(outcome) && consumer.role.hasManyEndpoints;
+
+/** Operators do not process the messages that they take. */
+export const isWatchedByCircuit = (attempt: Attempt): boolean =>
+  attempt.consumer.queue!.circuit !== undefined && attempt.consumer.state !== 'taker' && !isOfOneEndpoint(attempt);
 
 /** Whether the consumer gets only probes. */
 export const isHalfOpen = ({ circuit, config }: QueueState, { serial }: QueueConsumer): boolean =>
@@ -61,7 +72,7 @@ const hasPatience = ({ timeMs }: ShardState, { openSinceMs }: Circuit): boolean 
 /** Whether the consumer is told that its failures do not count. A shovel would pass the mark on with the message. */
 export function isFreeProbe(state: ShardState, consumer: QueueConsumer): boolean {
   const queue = consumer.queue!;
-  if (queue.circuit === undefined || consumer.state === 'taker' || isShovelTag(consumer.tag)) return false;
+  if (queue.circuit === undefined || consumer.state === 'taker' || consumer.role.isInNode) return false;
   return queue.circuit.isOpen ? hasPatience(state, queue.circuit) : isHalfOpen(queue, consumer);
 }
 

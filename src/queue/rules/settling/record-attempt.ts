@@ -1,7 +1,5 @@
 import { VERSIONS } from '../../../lib/versions.ts';
 import { SEVERAL } from '../../../message/failure-reason.ts';
-import { tellsOfRetry } from '../../../message/job-id.ts';
-import { isShovelTag } from '../../../message/shovel-tags.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { REPEATED_MIN } from '../../commands/limits.ts';
 import { knowsRetries } from '../../commands/queue-config.ts';
@@ -36,7 +34,7 @@ export function recordAttempt(state: ShardState, fate: Fate): void {
   const position = chunk.positionAt(i);
   const end = kind === 'requeued' || kind === 'acknowledged' ? kind : 'gone';
   // Shovels and webhooks have reports of their own.
-  const isOfShovel = isShovelTag(consumer.tag);
+  const isOfShovel = consumer.role.isInNode;
   const isReleased = !isOfShovel && !countsAsAttempt(queue.config, outcome);
   const releases = isReleased ? (storage.pardons?.[i] ?? 0) + 1 : 0;
   const failure: RecentFailure = { priority: chunk.priority, position, atMs: timeMs, outcome, attempt, releases, end };
@@ -50,7 +48,7 @@ export function recordAttempt(state: ShardState, fate: Fate): void {
     // The retry that a framework has published is no further job. It is marked, or was the newest message at the last such failure.
     const isMarked = knowsRetries(queue.config) ? storage.retriesAt(i) > 0 : storage.deferrals?.[i] === WAS_DEFERRED;
     const isRetry = isMarked || position === attempts.retryPosition;
-    attempts.retryPosition = tellsOfRetry(attempt?.reason) ? queue.messages.tail - 1 : undefined;
+    attempts.retryPosition = fate.isRetried ? queue.messages.tail - 1 : undefined;
     if (isRetry) return;
   }
   attempts.jobs = [...attempts.jobs.filter(job => job.position !== position), failure].slice(-SEVERAL);
