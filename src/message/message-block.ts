@@ -1,12 +1,14 @@
 import { assert } from '../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../lib/bytes.ts';
 import type { Digest } from '../lib/digest.ts';
+import type { JobOrigin } from './job-origin.ts';
+import type { JobStage } from './job-stage.ts';
 
 /**
  * A message on its way to a queue. Its block in the log has exchange and routing key, each after a u8 length, the properties after a u32
  * length, and the body up to the block's end. The fields from `ttlMs` on are not part of the block.
  */
-export interface MessageFields {
+export interface MessageFields extends JobFields {
   /** UTF-8, at most 255 bytes. */
   readonly exchange: Uint8Array;
   /** UTF-8, at most 255 bytes. */
@@ -28,8 +30,6 @@ export interface MessageFields {
   readonly notBeforeEachMs?: readonly number[] | undefined;
   /** Set for a delayed message that counts as arriving only when its delay is over. */
   readonly isDeferred?: boolean | undefined;
-  /** The ids by which queues recognise a message that was published twice. */
-  readonly ids?: readonly PublishId[] | undefined;
   /** Set for a message that was in a queue before. Its new queues accept it even if they know its id, and remember the id. */
   readonly isMoved?: boolean | undefined;
   /** Set if the publisher keeps the message until all queues of a shard have stored it. A refusal then has no other effect. */
@@ -52,6 +52,20 @@ export interface MessageFields {
   readonly isChecked?: boolean | undefined;
 }
 
+/** The ids of a message, and the facts by which queues compare it with earlier messages that have these ids. */
+export interface JobFields {
+  /** The ids by which queues track the message, and recognise it if it was published twice. */
+  readonly ids?: readonly PublishId[] | undefined;
+  /** Undefined: `PUBLISHED`. */
+  readonly origin?: JobOrigin | undefined;
+  /** Undefined: the message submits its job. */
+  readonly stage?: JobStage | undefined;
+  /** Set if the message is a duplicate exactly while a job with its key is in the queue. The window of ids does not apply to it. */
+  readonly isKeyed?: boolean | undefined;
+  /** Set for a retry that a worker has published with a delay, as opposed to a job that was published for later. */
+  readonly isDelayedRetry?: boolean | undefined;
+}
+
 export interface NeededRelease {
   readonly release: string;
   /** The only queue in which the message needs it; 0: all of its queues. */
@@ -69,7 +83,7 @@ export interface StoredAgain {
    * are, or may have been with a consumer.
    */
   readonly isAboveLimit?: boolean | undefined;
-  /** Set for a message that is replayed or edited, which lifts the cancellation of its job. The shard learns it from the ids. */
+  /** Set for a message that is replayed or edited, which lifts the cancellation of its job. The shard learns it from the stage. */
   readonly isRestart?: boolean | undefined;
 }
 

@@ -1,5 +1,5 @@
 import type { FieldTable, FieldValue } from './field-table.ts';
-import { Way } from './job-way.ts';
+import { type JobOrigin, PUBLISHED, SHOVELLED_JOB } from './job-origin.ts';
 import type { ProducerSequence } from './message-block.ts';
 import { decodeProperties, encodeProperties } from './properties.ts';
 
@@ -11,10 +11,21 @@ export const PUBLISH_NUMBER = 'x-warren-publish';
 
 const NUMBER_MAX = 2 ** 48 - 1;
 
-/** The `Way` of the message follows the three numbers of its sequence. */
-export function withPublishNumber(properties: Uint8Array, producerSequence: ProducerSequence, way = 0): Uint8Array {
+/** A bit of the number that follows the three numbers of the sequence. */
+const SHOVELLED = 8;
+
+export function withPublishNumber(
+  properties: Uint8Array,
+  producerSequence: ProducerSequence,
+  origin = PUBLISHED,
+): Uint8Array {
   const known = decodeProperties(properties) ?? {};
-  const numbers = [producerSequence.publisher[0], producerSequence.number, producerSequence.settledTo, way];
+  const numbers = [
+    producerSequence.publisher[0],
+    producerSequence.number,
+    producerSequence.settledTo,
+    origin.isShovelled ? SHOVELLED : 0,
+  ];
   const value = numbers.map((number): FieldValue => ({ type: 'int64', value: BigInt(number) }));
   return encodeProperties({ ...known, headers: new Map(known.headers).set(PUBLISH_NUMBER, { type: 'array', value }) });
 }
@@ -25,7 +36,8 @@ function numbersIn(headers: FieldTable | undefined): number[] {
 }
 
 /** Another cluster can only say that its shovel carries the message. */
-export const wayIn = (headers: FieldTable | undefined): number => (numbersIn(headers)[3] ?? 0) & Way.carried;
+export const originIn = (headers: FieldTable | undefined): JobOrigin =>
+  (numbersIn(headers)[3] ?? 0) & SHOVELLED ? SHOVELLED_JOB : PUBLISHED;
 
 /** Undefined: the message has no number, or an invalid one. */
 export function publishNumberIn(headers: FieldTable | undefined): ProducerSequence | undefined {

@@ -81,12 +81,7 @@ class Model {
     const mark = this.#marks.get(id);
     if (!this.#isRevoked(id)) this.jobs.push({ id, failures: 0, delivery: 0, isCancelled: false });
     if (mark?.how === 'cancelled') this.#marks.set(id, { ...mark, how: 'lifted' });
-    const ids = publishIdsOf(
-      { headers: () => undefined },
-      encodeProperties({ messageId: id }),
-      [TRACKED_ID],
-      undefined,
-    );
+    const ids = publishIdsOf({ headers: () => undefined }, encodeProperties({ messageId: id }), [TRACKED_ID]);
     return out => writeEnqueue(out, [QUEUE], { ...message(id), ids });
   }
 

@@ -2,7 +2,7 @@ import type { Delivery } from '../../gen/warren/v1/broker_pb.ts';
 import type { Message as WireMessage } from '../../gen/warren/v1/message_pb.ts';
 import { printable } from '../../lib/printable.ts';
 import { droppedResult, oversizedResult } from '../../message/dropped-result.ts';
-import { RUN_HEADER } from '../../message/job-way.ts';
+import { RUN_HEADER } from '../../message/job-key.ts';
 import { PROGRESS, Progress } from '../job-state/progress.ts';
 import { withoutHandOuts } from '../link/event-loop.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';

@@ -1,4 +1,4 @@
-import { KEY_HEADER } from '../../message/job-way.ts';
+import { KEY_HEADER } from '../../message/job-key.ts';
 import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts';
 import { PROGRESS } from '../job-state/progress.ts';
 import type { AsSaved } from '../values/arriving-types.ts';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { DELAY_MAX_MS } from '../../message/delay-header.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
-import { RUN_HEADER } from '../../message/job-way.ts';
+import { RUN_HEADER } from '../../message/job-key.ts';
 import { PROBE_MARK } from '../../message/note-headers.ts';
 import type { MessageState } from '../job-state/message-state.ts';
 import { pathOf } from '../link/link.ts';

@@ -23,7 +23,7 @@ export class AmqpPublish extends ReusedPublish {
     copy.expirationMs = this.expirationMs;
     copy.resultOf = this.resultOf;
     copy.producerSequence = this.producerSequence;
-    copy.way = this.way;
+    copy.origin = this.origin;
     return copy;
   }
 
@@ -32,6 +32,6 @@ export class AmqpPublish extends ReusedPublish {
     this.moreRoutingKeys = NO_KEYS;
     this.gone = undefined;
     this.producerSequence = undefined;
-    this.way = undefined;
+    this.origin = undefined;
   }
 }

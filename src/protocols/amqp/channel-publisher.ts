@@ -6,7 +6,7 @@ import { oversizedResult } from '../../message/dropped-result.ts';
 import { isPercent, PERCENT } from '../../message/note-headers.ts';
 import { NOTES_BYTES_MAX, PROGRESS_REFUSAL } from '../../message/note-limits.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../message/properties.ts';
-import { publishNumberIn, wayIn } from '../../message/publish-header.ts';
+import { originIn, publishNumberIn } from '../../message/publish-header.ts';
 import { decodeText } from '../../message/text.ts';
 import { type AmqpError, amqpError, isAmqpError } from './amqp-error.ts';
 import { AmqpPublish } from './amqp-publish.ts';
@@ -287,7 +287,7 @@ export class ChannelPublisher {
     if (isAmqpError(keys)) return keys;
     this.#publish.moreRoutingKeys = keys;
     this.#publish.producerSequence = publishNumberIn(properties.headers);
-    this.#publish.way = wayIn(properties.headers);
+    this.#publish.origin = originIn(properties.headers);
     this.#publish.properties = encodeProperties(storedProperties(properties));
     return undefined;
   }

@@ -1,6 +1,5 @@
 import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
-import { digest } from '../../lib/layout.ts';
 import {
   isMessageBlock,
   type MessageFields,
@@ -8,12 +7,12 @@ import {
   type NeededRelease,
   NOTES,
   type ProducerSequence,
-  type PublishId,
   type ResultOf,
   type StoredAgain,
 } from '../../message/message-block.ts';
 import { isReleaseNumber } from '../../message/worker-release.ts';
 import { isGroupNumber, storedGroup } from './group-number.ts';
+import { jobEntriesOf, skipJobFields, writeJobEntries } from './job-fields-codec.ts';
 import { MESSAGE_BLOCK_BYTES_MAX, PUBLISH_IDS_MAX } from './limits.ts';
 
 /**
@@ -31,7 +30,7 @@ export const EnqueueFlag = {
   terms: 128,
 } as const;
 /**
- * `delayed`: the message is delayed until a certain time. `identified`: it has ids for deduplication. `grouped`: it belongs to groups.
+ * `delayed`: the message is delayed until a certain time. `identified`: it has `JobFields`. `grouped`: it belongs to groups.
  * `replayed`: it comes from the history of its target queue, which does not store it again. `moved`: it was in a queue before, and is
  * stored even if its ids are known. `barrier`: it waits for all earlier messages of its groups, and later ones wait for it. `delayedEach`:
  * after each target stands the time until which this queue delays the message. `result`: it is the result of a message.
@@ -79,7 +78,6 @@ export function writeEnqueueFields(out: ByteWriter, message: MessageFields, uplo
     producerSequence,
     notBeforeMs,
     notBeforeEachMs,
-    ids,
     messageGroups,
     isReplayed,
     isMoved,
@@ -89,12 +87,13 @@ export function writeEnqueueFields(out: ByteWriter, message: MessageFields, uplo
     needs,
     publishedMs,
   } = message;
+  const jobEntries = jobEntriesOf(message);
   const more =
     (notBeforeMs === undefined ? 0 : MoreEnqueueFlag.delayed) |
-    (ids === undefined ? 0 : MoreEnqueueFlag.identified) |
+    (jobEntries === undefined ? 0 : MoreEnqueueFlag.identified) |
     (messageGroups === undefined ? 0 : MoreEnqueueFlag.grouped) |
     (isReplayed ? MoreEnqueueFlag.replayed : 0) |
-    ((isMoved || again !== undefined) && ids !== undefined ? MoreEnqueueFlag.moved : 0) |
+    ((isMoved || again !== undefined) && jobEntries !== undefined ? MoreEnqueueFlag.moved : 0) |
     (isBarrier && messageGroups !== undefined ? MoreEnqueueFlag.barrier : 0) |
     (notBeforeEachMs === undefined ? 0 : MoreEnqueueFlag.delayedEach) |
     (resultOf === undefined ? 0 : MoreEnqueueFlag.result);
@@ -124,7 +123,7 @@ export function writeEnqueueFields(out: ByteWriter, message: MessageFields, uplo
     out.u48(producerSequence.settledTo);
   }
   if (notBeforeMs !== undefined) out.u48(notBeforeMs);
-  if (ids !== undefined) writePublishIds(out, ids);
+  if (jobEntries !== undefined) writeJobEntries(out, jobEntries);
   if (messageGroups !== undefined) writeMessageGroups(out, messageGroups);
   if (resultOf !== undefined) {
     out.u32(resultOf.consumer);
@@ -164,15 +163,6 @@ function termFlagsOf({ isWhole, again, needs, publishedMs, isDeferred }: Message
   );
 }
 
-function writePublishIds(out: ByteWriter, ids: readonly PublishId[]): void {
-  assert(ids.length >= 1 && ids.length <= PUBLISH_IDS_MAX, () => `${ids.length} ids of one message`);
-  out.u8(ids.length);
-  for (const id of ids) {
-    out.string(id.header);
-    digest.write(out, id.digest);
-  }
-}
-
 function writeMessageGroups(out: ByteWriter, messageGroups: readonly MessageGroup[]): void {
   assert(
     messageGroups.length >= 1 && messageGroups.length <= PUBLISH_IDS_MAX,
@@ -204,7 +194,7 @@ export function isEnqueueValid(reader: ByteReader, bytes: Uint8Array, end: numbe
   }
   if ((more & MoreEnqueueFlag.delayed) !== 0) reader.u48();
   if ((more & MoreEnqueueFlag.identified) !== 0) {
-    if (skipPublishIds(reader) === 0) return false;
+    if (skipJobFields(reader) === 0) return false;
   }
   if ((more & MoreEnqueueFlag.grouped) !== 0) {
     const messageGroups = readMessageGroups(reader);
@@ -262,7 +252,7 @@ export function skipEnqueueFields(reader: ByteReader, flags: number): boolean {
   if ((flags & EnqueueFlag.priority) !== 0) reader.u8();
   if ((flags & EnqueueFlag.sequenced) !== 0) readProducerSequence(reader);
   if ((more & MoreEnqueueFlag.delayed) !== 0) reader.u48();
-  if ((more & MoreEnqueueFlag.identified) !== 0) skipPublishIds(reader);
+  if ((more & MoreEnqueueFlag.identified) !== 0) skipJobFields(reader);
   if ((more & MoreEnqueueFlag.grouped) !== 0) readMessageGroups(reader);
   if ((more & MoreEnqueueFlag.result) !== 0) readResultOf(reader);
   readStoredAgain(reader, terms);
@@ -283,26 +273,6 @@ export const NO_PERCENT = 0xff;
 export function readResultOf(from: ByteReader): ResultOf {
   const [consumer, number, kind, percent] = [from.u32(), from.u48(), from.u8(), from.u8()];
   return { consumer, number, note: NOTES[kind - 1], percent: percent === NO_PERCENT ? undefined : percent };
-}
-
-const DIGEST_BYTES = 12;
-
-/** Returns the number of ids. */
-function skipPublishIds(from: ByteReader): number {
-  const count = from.u8();
-  for (let i = 0; i < count; i++) {
-    from.skip(from.u16());
-    from.skip(DIGEST_BYTES);
-  }
-  return count;
-}
-
-export function readPublishIds(from: ByteReader): PublishId[] {
-  const ids: PublishId[] = [];
-  for (let count = from.u8(); count > 0; count--) {
-    ids.push({ header: from.string(), digest: digest.read(from) });
-  }
-  return ids;
 }
 
 export function readMessageGroups(from: ByteReader): MessageGroup[] {

@@ -1,4 +1,6 @@
 import type { QueueId } from '../../lib/ids.ts';
+import { type JobOrigin, PUBLISHED } from '../../message/job-origin.ts';
+import type { JobStage } from '../../message/job-stage.ts';
 import type { MessageGroup, NeededRelease, PublishId, StoredAgain } from '../../message/message-block.ts';
 import { NEVER } from '../commands/shard-time.ts';
 
@@ -29,8 +31,12 @@ export class ArrivingMessage {
   notBeforeIn: ReadonlyMap<QueueId, number> | undefined = undefined;
   /** The message counts as arriving only when it is due: see `rules/waiting/deferred-messages.ts`. */
   isDeferred = false;
-  /** The ids by which queues deduplicate. */
+  /** The `JobFields`. A message that has any of them has `ids`, even if that list is empty. */
   ids: readonly PublishId[] | undefined = undefined;
+  origin: JobOrigin = PUBLISHED;
+  stage: JobStage | undefined = undefined;
+  isKeyed = false;
+  isDelayedRetry = false;
   /** The message was in a queue before, and is stored even if its ids are known. */
   isMoved = false;
   /** The past of a message that an operator, a task or a backup stores again. */
@@ -62,8 +68,17 @@ export class ArrivingMessage {
     this.priority = NO_PRIORITY;
     this.notBeforeMs = 0;
     this.isDeferred = false;
-    this.notBeforeIn = this.ids = this.messageGroups = this.needs = undefined;
+    this.notBeforeIn = this.messageGroups = this.needs = undefined;
     this.neededRelease = '';
+    this.dropJobFields();
+  }
+
+  /** Removes the `JobFields`, except for the ids that are given. */
+  dropJobFields(ids?: readonly PublishId[]): void {
+    this.ids = ids;
+    this.origin = PUBLISHED;
+    this.stage = undefined;
+    this.isKeyed = this.isDelayedRetry = false;
   }
 
   reset(): void {

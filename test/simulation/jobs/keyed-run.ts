@@ -8,7 +8,7 @@ import { assert } from '../../../src/lib/assert.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
 import { failedQueueOf } from '../../../src/message/failed-queue.ts';
 import { type FieldTable, text, textOf } from '../../../src/message/field-table.ts';
-import { KEY_HEADER, Way } from '../../../src/message/job-way.ts';
+import { KEY_HEADER } from '../../../src/message/job-key.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
 import { PROBE_MARK } from '../../../src/message/note-headers.ts';
 import { decodeProperties, encodeProperties } from '../../../src/message/properties.ts';
@@ -92,7 +92,8 @@ export async function runKeyedJobs(seed: number, count: number) {
           ...plainPublish(queue, JSON.stringify(job), { sequence: ++sequence }),
           properties: encodeProperties({ headers, messageId: key }),
           headers: () => headers,
-          way: Way.unique | Way.keyed,
+          origin: { isUnique: true },
+          isKeyed: true,
         };
         assert(publisher.publish(publish, end => resolve(end === 'duplicate')) === 'routed', 'a job is refused');
       });

@@ -1,4 +1,3 @@
-import { JOB_STAGE, Stage, stageEntry, stageIn } from '../../../message/job-stage.ts';
 import { type MessageFields, trackedDigestIn } from '../../../message/message-block.ts';
 import type { CommandOf } from '../../../queue/commands/command-table.ts';
 import { ask } from '../../gateway/ask-home.ts';
@@ -23,8 +22,8 @@ export function publishTo(
   origin: PublishOrigin | undefined,
   number: number,
 ): void {
-  const stage = stageIn(message.ids);
-  const id = stage?.kind === Stage.continues ? trackedDigestIn(message.ids) : undefined;
+  const { stage } = message;
+  const id = stage?.kind === 'continues' ? trackedDigestIn(message.ids) : undefined;
   if (stage === undefined || id === undefined) {
     home.publish(queues, message, origin, number);
     return;
@@ -36,9 +35,8 @@ export function publishTo(
     const lifted = await isLifted(gateway, configs[0]!.vhost, question);
     if (lifted === undefined) return end({ kind: 'abandoned' });
     if (!lifted && kept.again !== undefined) return end(outcome);
-    const entry = stageEntry(lifted ? Stage.lifted : Stage.holds, stage.retry, outcome.number);
-    const ids = kept.ids!.map(one => (one.header === JOB_STAGE ? entry : one));
-    home.publish(queues, { ...kept, ids }, own, 1);
+    const checked = { kind: lifted ? 'lifted' : 'holds', retry: stage.retry, cancellation: outcome.number } as const;
+    home.publish(queues, { ...kept, stage: checked }, own, 1);
   };
   const own: PublishOrigin = {
     published: (_first, _last, outcome) => (outcome?.kind === 'cancelled' ? void answer(outcome) : end(outcome)),

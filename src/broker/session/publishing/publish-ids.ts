@@ -1,14 +1,11 @@
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { type Digest, digestOf } from '../../../lib/digest.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
-import { retryNumberOf } from '../../../message/job-id.ts';
-import { DELAYED_RETRY, JOB_STAGE, Stage, stageEntry } from '../../../message/job-stage.ts';
-import { type MessageFields, type MessageGroup, type PublishId, TRACKED_ID } from '../../../message/message-block.ts';
+import { type MessageGroup, type PublishId, TRACKED_ID } from '../../../message/message-block.ts';
 import { messageIdOf, trackedIdOf } from '../../../message/properties.ts';
-import { isEncodedRetry } from '../../../message/published-retry.ts';
 import { groupNumber } from '../../../queue/commands/group-number.ts';
-import { PUBLISH_IDS_MAX } from '../../../queue/commands/limits.ts';
-import { knowsRetries, type QueueConfig } from '../../../queue/commands/queue-config.ts';
+import { ID_HEADERS_MAX, PUBLISH_IDS_MAX } from '../../../queue/commands/limits.ts';
+import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
 import type { Routable } from '../../port/routable.ts';
 
 /** The name of a property. In protocols without it, a header can have this name. */
@@ -18,8 +15,7 @@ const MESSAGE_ID = 'message-id';
 export function idHeadersOf(configs: readonly QueueConfig[]): readonly string[] {
   const headers = new Set(configs.flatMap(({ deduplication }) => deduplication?.header ?? []));
   if (configs.some(({ track }) => track !== undefined)) headers.add(TRACKED_ID);
-  if (configs.some(knowsRetries)) headers.add(JOB_STAGE);
-  return [...headers].slice(0, PUBLISH_IDS_MAX);
+  return [...headers].slice(0, ID_HEADERS_MAX);
 }
 
 /** The headers in which these queues find the groups of messages. */
@@ -68,40 +64,15 @@ const idIn = (
 ): string | FieldValue | undefined =>
   (header === MESSAGE_ID && messageIdOf(properties)) || message.headers()?.get(header);
 
-/** The stages of the messages that operators store again. Each counts as a first attempt. */
-export const CONTINUED = stageEntry(Stage.continues);
-export const RESTARTED = stageEntry(Stage.restarts);
-
-/** The stage of a retry that a worker has published. Undefined: the message is none. */
-export function retryStageOf(properties: Uint8Array): PublishId | undefined {
-  const retry = retryNumberOf(messageIdOf(properties) ?? '');
-  return retry === undefined ? undefined : stageEntry(Stage.continues, retry);
-}
-
-/** Adds the marker `DELAYED_RETRY` to a message's ids if a worker has published the message as a retry with a delay. */
-export function withRetryMark(message: MessageFields): MessageFields {
-  if (!message.notBeforeMs && !message.notBeforeEachMs?.some(Boolean)) return message;
-  const { ids = [], properties } = message;
-  return ids.length < PUBLISH_IDS_MAX && isEncodedRetry(properties)
-    ? { ...message, ids: [...ids, DELAYED_RETRY] }
-    : message;
-}
-
-/** The ids of a message in these headers. Undefined if it has none. Without `stage`, its message id tells whether it is a retry. */
+/** The ids of a message in these headers. Undefined if it has none. */
 export function publishIdsOf(
   message: Pick<Routable, 'headers'>,
   properties: Uint8Array,
   headers: readonly string[],
-  stage?: PublishId,
 ): PublishId[] | undefined {
   const ids: PublishId[] = [];
   let last: { readonly content: string | Uint8Array; readonly digest: Digest } | undefined;
   for (const header of headers) {
-    if (header === JOB_STAGE) {
-      const entry = stage ?? retryStageOf(properties);
-      if (entry !== undefined) ids.push(entry);
-      continue;
-    }
     const id = header === TRACKED_ID ? trackedIdOf(properties) : idIn(message, properties, header);
     const content = typeof id === 'string' ? id : id && contentOf(id);
     if (content === undefined) continue;

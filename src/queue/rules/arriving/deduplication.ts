@@ -3,7 +3,6 @@ import type { Digest } from '../../../lib/digest.ts';
 import type { QueueId } from '../../../lib/ids.ts';
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
-import { Way, waysIn } from '../../../message/job-way.ts';
 import { type Deduplication, keepsLast } from '../../commands/queue-config.ts';
 import { IdPage } from '../../pages/id-page.ts';
 import { Deadline } from '../../state/deadlines.ts';
@@ -23,7 +22,7 @@ export const idOf = ({ arriving: { ids } }: ShardState, { header }: Deduplicatio
  * (`job-ids.ts`), regardless of `x-cache-ttl`.
  */
 export const isKeyed = ({ version, arriving }: ShardState, { config }: QueueState): boolean =>
-  (waysIn(arriving.ids) & Way.keyed) !== 0 && config.track !== undefined && version >= VERSIONS.v1_1_0;
+  arriving.isKeyed && config.track !== undefined && version >= VERSIONS.v1_1_0;
 
 /** Whether the queue has had the arriving message before. */
 export function isKnown(state: ShardState, queue: QueueState): boolean {

@@ -1,6 +1,5 @@
 import type { Digest } from '../../../lib/digest.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
-import { DELAYED_RETRY, stageIn } from '../../../message/job-stage.ts';
 import { trackedDigestIn } from '../../../message/message-block.ts';
 import { ATTEMPTS_MAX, RETRIES_COUNTED_MAX } from '../../commands/limits.ts';
 import { type FailedAttemptView, isRetried, type MessageEnd } from '../../commands/message-status.ts';
@@ -67,11 +66,8 @@ export function publishedRetries(
 
 /** Records the number of the arriving message among the retries of its job. The queue has stored it at `position`. */
 export function countRetry({ version, arriving }: ShardState, queue: QueueState, position: number): void {
-  const retry = version >= VERSIONS.v74 && knowsRetries(queue.config) ? (stageIn(arriving.ids)?.retry ?? 0) : 0;
-  const isDelayed =
-    version >= VERSIONS.v1_1_0 &&
-    !queue.isStream &&
-    arriving.ids!.some(({ header }) => header === DELAYED_RETRY.header);
+  const retry = version >= VERSIONS.v74 && knowsRetries(queue.config) ? (arriving.stage?.retry ?? 0) : 0;
+  const isDelayed = version >= VERSIONS.v1_1_0 && !queue.isStream && arriving.isDelayedRetry;
   if (retry === 0 && !isDelayed) return;
   const chunk = queue.messages.chunkOfHeld(position);
   chunk.storage!.retryColumn()[chunk.slotOf(position)] = retry | (isDelayed ? IS_DELAYED_RETRY : 0);
@@ -82,9 +78,9 @@ export function countRetry({ version, arriving }: ShardState, queue: QueueState,
  * its earlier retries once more. If the queue has forgotten ends of that time, it keeps the retry rather than lose the job.
  */
 export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: number): boolean {
-  const { ids } = state.arriving;
+  const { ids, stage } = state.arriving;
   const { config, tracking } = queue;
-  const id = stageIn(ids)?.retry ? trackedDigestIn(ids) : undefined;
+  const id = stage?.retry ? trackedDigestIn(ids) : undefined;
   if (state.version < VERSIONS.v74 || id === undefined || config.track === undefined) return false;
   // The acknowledgement of the attempt can come before its retry.
   const last = tracking!.ends.find(id, state.timeMs, config.track);

@@ -1,6 +1,7 @@
 import { ByteReader } from '../../../../src/lib/bytes.ts';
 import { consumerId, type LogIndex, type QueueId, queueId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
+import type { JobFields } from '../../../../src/message/message-block.ts';
 import { decodeMessageBlock } from '../../../../src/message/message-block.ts';
 import { type Command, type CommandOf, readCommand } from '../../../../src/queue/commands/command-table.ts';
 import { InPlaceKind, Settlement } from '../../../../src/queue/commands/commands.ts';
@@ -15,11 +16,11 @@ import {
   readNeeds,
   readProducerSequence,
   readPublishedMs,
-  readPublishIds,
   readResultOf,
   readStoredAgain,
 } from '../../../../src/queue/commands/enqueue-fields.ts';
 import { type BatchHeader, readBatchHeader, readPayloadHeader } from '../../../../src/queue/commands/entry-codec.ts';
+import { readJobFields } from '../../../../src/queue/commands/job-fields-codec.ts';
 import { STEP_SHARES, type StepShares } from '../../../../src/queue/commands/limits.ts';
 import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
 import { readTerms, settlementOf } from '../../../../src/queue/commands/settle-terms.ts';
@@ -429,7 +430,7 @@ export class ShardModel {
     const priority = (flags & EnqueueFlag.priority) !== 0 ? reader.u8() : undefined;
     const producerSequence = (flags & EnqueueFlag.sequenced) !== 0 ? readProducerSequence(reader) : undefined;
     const notBeforeMs = (more & MoreEnqueueFlag.delayed) !== 0 ? reader.u48() : 0;
-    const ids = (more & MoreEnqueueFlag.identified) !== 0 ? readPublishIds(reader) : [];
+    const ids = (more & MoreEnqueueFlag.identified) !== 0 ? readJobFields<JobFields>(reader, {}).ids! : [];
     const messageGroups = (more & MoreEnqueueFlag.grouped) !== 0 ? readMessageGroups(reader) : [];
     const resultOf = (more & MoreEnqueueFlag.result) !== 0 ? readResultOf(reader) : undefined;
     const again = readStoredAgain(reader, terms);

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
-import { publishIdsOf, RESTARTED } from '../../../../../src/broker/session/publishing/publish-ids.ts';
+import { retryStageOf } from '../../../../../src/broker/session/publishing/job-fields.ts';
+import { publishIdsOf } from '../../../../../src/broker/session/publishing/publish-ids.ts';
 import { digestOf } from '../../../../../src/lib/digest.ts';
 import { REVOKED } from '../../../../../src/message/job-id.ts';
-import { JOB_STAGE, Stage, stageEntry } from '../../../../../src/message/job-stage.ts';
-import { type PublishId, TRACKED_ID } from '../../../../../src/message/message-block.ts';
+import { type JobStage, RESTARTED } from '../../../../../src/message/job-stage.ts';
+import { TRACKED_ID } from '../../../../../src/message/message-block.ts';
 import { encodeProperties } from '../../../../../src/message/properties.ts';
 import { writeCommand, writeContinue } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue, writeSettle } from '../../../../../src/queue/commands/command-writers.ts';
@@ -47,17 +48,14 @@ function queueWith(config: Partial<QueueConfig> = {}) {
   };
 }
 
-function send(messageId: string, stage?: PublishId, notBeforeMs?: number): Write {
-  const ids = publishIdsOf(
-    { headers: () => undefined },
-    encodeProperties({ messageId }),
-    ['message-id', TRACKED_ID, JOB_STAGE],
-    stage,
-  );
+function send(messageId: string, stage?: JobStage, notBeforeMs?: number): Write {
+  const properties = encodeProperties({ messageId });
+  const ids = publishIdsOf({ headers: () => undefined }, properties, ['message-id', TRACKED_ID]);
   return out =>
     writeEnqueue(out, [QUEUE], {
       ...message(messageId),
       ids,
+      stage: stage ?? retryStageOf(properties),
       notBeforeMs,
       isDeferred: notBeforeMs !== undefined,
       isMoved: stage === RESTARTED,
@@ -86,7 +84,7 @@ it.each([undefined, 2 ** 46])(
     const { run, state, counts } = queueWith({ ...DEDUPLICATED, groupHeader: 'customer' });
     run(send('pay'), consume(WORKER), cancel(7));
     expect(run(send('pay#retry-1', undefined, dueMs))).toMatchObject({ kind: 'cancelled', number: 7 });
-    expect(run(send('pay#retry-1', stageEntry(Stage.holds, 1), dueMs))).toBeUndefined();
+    expect(run(send('pay#retry-1', { kind: 'holds', retry: 1, cancellation: 0 }, dueMs))).toBeUndefined();
     run(acknowledge(1));
     expect([state(), counts().ready, counts().unacked]).toEqual(['cancelled', 0, 0]);
   },
@@ -95,8 +93,11 @@ it.each([undefined, 2 ** 46])(
 it('stores a retry whose cancellation another queue has lifted, unless the job was cancelled once more', () => {
   const { run, state } = queueWith();
   run(cancel(7), cancel(8));
-  expect(run(send('pay#retry-1', stageEntry(Stage.lifted, 1, 7)))).toMatchObject({ kind: 'cancelled', number: 8 });
-  run(send('pay#retry-1', stageEntry(Stage.lifted, 1, 8)));
+  expect(run(send('pay#retry-1', { kind: 'lifted', retry: 1, cancellation: 7 }))).toMatchObject({
+    kind: 'cancelled',
+    number: 8,
+  });
+  run(send('pay#retry-1', { kind: 'lifted', retry: 1, cancellation: 8 }));
   expect(state()).toBe('waiting');
 });
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { ByteWriter } from '../../../../../src/lib/bytes.ts';
-import { DELAYED_RETRY, Stage, stageEntry } from '../../../../../src/message/job-stage.ts';
-import type { PublishId } from '../../../../../src/message/message-block.ts';
+import { CONTINUED } from '../../../../../src/message/job-stage.ts';
+import type { JobFields } from '../../../../../src/message/message-block.ts';
 import { writeCommand } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
@@ -57,12 +57,12 @@ it('makes retries of a paused queue ready, and delivers none', () => {
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 2, resting: 0, retrying: 0 });
 });
 
-const deferred = (body: string, ids?: readonly PublishId[]) => (out: ByteWriter) =>
-  writeEnqueue(out, [QUEUE], { ...message(body), notBeforeMs: 3_600_000, isDeferred: true, ids });
+const deferred = (body: string, fields?: JobFields) => (out: ByteWriter) =>
+  writeEnqueue(out, [QUEUE], { ...message(body), notBeforeMs: 3_600_000, isDeferred: true, ...fields });
 
 it('delivers a retry that a worker has published, but no job for later', () => {
   const driver = new ShardDriver();
-  driver.run(ALICE, declare(QUEUE), deferred('rent'), deferred('retry', [DELAYED_RETRY]), consume(1));
+  driver.run(ALICE, declare(QUEUE), deferred('rent'), deferred('retry', { isDelayedRetry: true }), consume(1));
   driver.restore();
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ resting: 2, retrying: 1 });
   const effects = driver.run(ALICE, retryNow(0, 0, 1));
@@ -73,7 +73,7 @@ it('delivers a retry that a worker has published, but no job for later', () => {
 
 it('still knows a published retry when the circuit has closed after an outage', () => {
   const driver = new ShardDriver();
-  const retry = deferred('retry', [stageEntry(Stage.continues, 1), DELAYED_RETRY]);
+  const retry = deferred('retry', { stage: { ...CONTINUED, retry: 1 }, isDelayedRetry: true });
   driver.run(ALICE, declare(QUEUE, { circuitBreaker: 2 }), retry, ...Array.from('abc', body => enqueue(body)));
   driver.run(ALICE, consume(1, { prefetch: 1 }));
   for (const delivery of [1, 2]) driver.run(ALICE, settle(Settlement.failed, 1, delivery, delivery));

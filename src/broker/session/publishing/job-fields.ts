@@ -1,0 +1,99 @@
+import { DEATHS } from '../../../message/death-headers.ts';
+import { type FieldTable, textOf } from '../../../message/field-table.ts';
+import { deathQueuesIn } from '../../../message/first-life.ts';
+import { encodedName, hasHeaders, mayHaveHeader } from '../../../message/header-scan.ts';
+import { retryNumberOf } from '../../../message/job-id.ts';
+import { KEY_HEADER, RUN_HEADER } from '../../../message/job-key.ts';
+import { isCeleryTask } from '../../../message/job-name.ts';
+import { type JobOrigin, PUBLISHED } from '../../../message/job-origin.ts';
+import { CONTINUED, type JobStage } from '../../../message/job-stage.ts';
+import { type JobFields, type MessageFields, TRACKED_ID } from '../../../message/message-block.ts';
+import { messageIdOf } from '../../../message/properties.ts';
+import { isEncodedRetry } from '../../../message/published-retry.ts';
+import { BRIDGE_EXCHANGE } from '../../../message/shovel-tags.ts';
+import type { Publish } from '../../port/broker.ts';
+import { publishIdsOf } from './publish-ids.ts';
+import type { RoutePlan } from './targets.ts';
+
+/** Finds the `JobFields` of a message. The usual job has only ids, and its headers are not decoded for the other fields. */
+
+type Arriving = Pick<Publish, 'exchange' | 'properties' | 'headers' | 'origin' | 'isKeyed'>;
+
+const NONE: JobFields = {};
+const ENCODED_DEATHS = encodedName(DEATHS);
+const ENCODED_KEY = encodedName(KEY_HEADER);
+/** The header with the type of a string. A task that no other task has published has it without a value. */
+const ENCODED_PARENT = [...encodedName('parent_id'), 'S'.charCodeAt(0)];
+/** Frameworks count their retries in headers such as `retries`, `x-retry-count` and `MT-Redelivery-Count`. */
+const RETRY_HEADER = /retr[yi]|attempt|redeliver/i;
+
+/** The stage of a retry that a worker has published. Undefined: the message is none. */
+export function retryStageOf(properties: Uint8Array): JobStage | undefined {
+  const retry = retryNumberOf(messageIdOf(properties) ?? '');
+  return retry === undefined ? undefined : { ...CONTINUED, retry };
+}
+
+/** The ids of a message and its stage. Without `given`, the message id shows whether it is a retry. */
+function idsAndStage(message: Omit<Arriving, 'exchange'>, plan: RoutePlan, given: JobStage | undefined): JobFields {
+  const stage = plan.knowsRetries ? (given ?? retryStageOf(message.properties)) : undefined;
+  const ids = publishIdsOf(message, message.properties, plan.idHeaders) ?? (stage && []);
+  return ids === undefined ? NONE : { ids, stage };
+}
+
+/** The fields of a message that is published or dead-lettered. `isOfWorker`: its session also consumes. */
+export function jobFieldsOf(message: Arriving, plan: RoutePlan, given?: JobStage, isOfWorker = false): JobFields {
+  const { ids, stage } = idsAndStage(message, plan, given);
+  if (ids === undefined) return NONE;
+  const { origin = PUBLISHED, isKeyed } = message;
+  const { isUnique = false, isScheduled = false } = origin;
+  if (!plan.hasJobIds) return { ids, stage, origin: { isUnique, isScheduled }, isKeyed };
+  const isOnlyTracked = stage === undefined && ids.length === 1 && ids[0]!.header === TRACKED_ID;
+  let found = origin;
+  if (message.exchange.startsWith(BRIDGE_EXCHANGE)) found = { ...found, isShovelled: true };
+  if (isOnlyTracked && isOfWorker) found = { ...found, mayBeRetry: true };
+  if (hasHeaders(message.properties)) found = withOriginInHeaders(found, message, plan, isOnlyTracked);
+  return { ids, stage, origin: found, isKeyed };
+}
+
+/** The fields of a message that was in a queue before. `checksKey`: the queue leaves the message out if its key is taken. */
+export function movedJobFieldsOf(
+  message: Omit<Arriving, 'exchange'>,
+  plan: RoutePlan,
+  stage: JobStage | undefined,
+  checksKey: boolean,
+): JobFields {
+  const fields = idsAndStage(message, plan, stage);
+  return fields.ids !== undefined && checksKey && message.headers()?.has(KEY_HEADER)
+    ? { ...fields, isKeyed: true }
+    : fields;
+}
+
+/** `isOnlyTracked`: the message has no deduplication id, so the search for one has decoded its headers. */
+function withOriginInHeaders(known: JobOrigin, message: Arriving, plan: RoutePlan, isOnlyTracked: boolean): JobOrigin {
+  const { properties, headers } = message;
+  let origin = known;
+  if (isOnlyTracked && countsRetries(headers())) origin = { ...origin, mayBeRetry: true };
+  if (mayHaveHeader(properties, ENCODED_DEATHS)) {
+    const queues = deathQueuesIn(headers());
+    if (plan.route.some(({ name }) => queues.includes(name)))
+      origin = { ...origin, isDeadLetter: true, sharesId: headers()!.has(RUN_HEADER) };
+  }
+  // A shovel or a script brings a job with a key. The window would drop it, because earlier jobs have had the same id.
+  const key = mayHaveHeader(properties, ENCODED_KEY) && textOf(headers()?.get(KEY_HEADER));
+  if (key && key === messageIdOf(properties)) origin = { ...origin, sharesId: true };
+  const mayBeStep = (plan.mayBeFull || isOnlyTracked) && mayHaveHeader(properties, ENCODED_PARENT);
+  return mayBeStep && isCeleryTask(headers()) ? { ...origin, isStep: true } : origin;
+}
+
+function countsRetries(headers: FieldTable | undefined): boolean {
+  for (const [name, field] of headers ?? []) {
+    if ('value' in field && RETRY_HEADER.test(name) && Number(field.value) !== 0) return true;
+  }
+  return false;
+}
+
+/** Sets `isDelayedRetry` if a worker has published the message as a retry with a delay. */
+export function withDelayedRetry(message: MessageFields): MessageFields {
+  if (!message.notBeforeMs && !message.notBeforeEachMs?.some(Boolean)) return message;
+  return isEncodedRetry(message.properties) ? { ...message, isDelayedRetry: true } : message;
+}

@@ -1,0 +1,92 @@
+import { assert } from '../../lib/assert.ts';
+import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
+import type { Digest } from '../../lib/digest.ts';
+import { digest } from '../../lib/layout.ts';
+import { type JobOrigin, PUBLISHED } from '../../message/job-origin.ts';
+import { STAGES } from '../../message/job-stage.ts';
+import type { JobFields, PublishId } from '../../message/message-block.ts';
+import { PUBLISH_IDS_MAX } from './limits.ts';
+
+/**
+ * The bytes of an enqueue's `JobFields`: a list of entries, each with a name and three words. An id has the name of its header. Each other
+ * field has a name that begins with a control character, and is left out if it has its default.
+ */
+
+const STAGE = '\0';
+const ORIGIN = '\x01';
+const DELAYED_RETRY = '\x02';
+
+/** The bits of the entry `ORIGIN`, from the lowest on. */
+const ORIGIN_BITS = [
+  'isUnique',
+  'isFixedRun',
+  'isDeadLetter',
+  'isShovelled',
+  'isStep',
+  'mayBeRetry',
+  'isScheduled',
+  'sharesId',
+] as const satisfies (keyof JobOrigin)[];
+const KEYED = 1 << ORIGIN_BITS.length;
+
+/** By their bits, so that reading one allocates nothing. */
+const ORIGINS: readonly JobOrigin[] = Array.from({ length: KEYED }, (_, bits) =>
+  bits === 0 ? PUBLISHED : Object.fromEntries(ORIGIN_BITS.map((name, i) => [name, (bits & (1 << i)) !== 0])),
+);
+
+const bitsOf = (origin: JobOrigin): number =>
+  origin === PUBLISHED ? 0 : ORIGIN_BITS.reduce((bits, name, i) => (origin[name] ? bits | (1 << i) : bits), 0);
+
+/** The entries of a message. Undefined: it has none. */
+export function jobEntriesOf(fields: JobFields): readonly PublishId[] | undefined {
+  const { ids, origin = PUBLISHED, stage, isKeyed, isDelayedRetry } = fields;
+  const bits = bitsOf(origin) | (isKeyed ? KEYED : 0);
+  if (bits === 0 && stage === undefined && !isDelayedRetry) return ids;
+  const entries = [...(ids ?? [])];
+  if (stage !== undefined)
+    entries.push({ header: STAGE, digest: [STAGES.indexOf(stage.kind) + 1, stage.retry, stage.cancellation] });
+  if (bits !== 0) entries.push({ header: ORIGIN, digest: [bits, 0, 0] });
+  if (isDelayedRetry) entries.push({ header: DELAYED_RETRY, digest: [0, 0, 0] });
+  return entries;
+}
+
+export function writeJobEntries(out: ByteWriter, entries: readonly PublishId[]): void {
+  assert(entries.length >= 1 && entries.length <= PUBLISH_IDS_MAX, () => `${entries.length} ids of one message`);
+  out.u8(entries.length);
+  for (const entry of entries) {
+    out.string(entry.header);
+    digest.write(out, entry.digest);
+  }
+}
+
+type Fields = { -readonly [Name in keyof JobFields]: JobFields[Name] };
+
+/** Sets `ids`, and those other fields that the message has. */
+export function readJobFields<Into extends Fields>(from: ByteReader, into: Into): Into {
+  const ids: PublishId[] = [];
+  for (let count = from.u8(); count > 0; count--) {
+    const header = from.string();
+    const words: Digest = digest.read(from);
+    if (header === STAGE)
+      into.stage = { kind: STAGES[words[0] - 1] ?? 'holds', retry: words[1], cancellation: words[2] };
+    else if (header === ORIGIN) {
+      into.origin = ORIGINS[words[0] % KEYED]!;
+      into.isKeyed = (words[0] & KEYED) !== 0;
+    } else if (header === DELAYED_RETRY) into.isDelayedRetry = true;
+    else ids.push({ header, digest: words });
+  }
+  into.ids = ids;
+  return into;
+}
+
+const DIGEST_BYTES = 12;
+
+/** Returns the number of entries. */
+export function skipJobFields(from: ByteReader): number {
+  const count = from.u8();
+  for (let i = 0; i < count; i++) {
+    from.skip(from.u16());
+    from.skip(DIGEST_BYTES);
+  }
+  return count;
+}
