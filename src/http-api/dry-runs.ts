@@ -1,7 +1,10 @@
 import { addedDoubts, doubtTexts } from './doubts.ts';
-import type { QueueDryRun, ReplayCount, TaskSearch } from './services.ts';
+import type { QueueDryRun, ReplayCount, Shown, TaskSearch } from './services.ts';
 
 /** Shared by the command line and the web UI: adds up the pages of a dry run, and builds the texts that describe the result. */
+
+/** The `error` of the answer, with status 409, to a request that would take more than its dry run has shown. */
+export const MORE_THAN_SHOWN = 'more_than_shown';
 
 export type BulkOperation = 'delete' | 'redrive' | 'move' | 'retry' | 'replay';
 
@@ -18,7 +21,7 @@ export const STAYS = {
   attempt: 'further attempts at the same jobs, which would run more than once; --offset N names one',
 } as const;
 
-export type Counts = Omit<QueueDryRun, 'next'> & Omit<ReplayCount, 'next'>;
+export type Counts = Omit<QueueDryRun, 'next' | 'shown'> & Omit<ReplayCount, 'next' | 'shown'> & Partial<Shown>;
 type Tally = Readonly<Record<string, number>>;
 
 function added(sum: Tally = {}, part: Tally = {}): Tally {

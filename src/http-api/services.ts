@@ -92,6 +92,25 @@ export type Moved = {
   readonly notes?: readonly string[];
 };
 
+export type Shown = {
+  /** The value to send as `shown` with the real request, which then takes no more than this dry run has counted. */
+  readonly shown: string;
+};
+
+/** The dry run of the deletion of a virtual host or an exchange. */
+export type ContentsDryRun = Shown & {
+  /** The number of messages that would be deleted. */
+  readonly messages: number;
+};
+
+/** The dry run of a purge or a deletion of queues. */
+export type QueuesDryRun = ContentsDryRun & {
+  /** The numbers of each queue. `running` counts unacknowledged messages, which a deletion takes and a purge leaves. */
+  readonly queues: readonly { readonly name: string; readonly messages: number; readonly running: number }[];
+  /** The requested queues that do not exist. */
+  readonly missing: readonly string[];
+};
+
 /** One page of a dry run, which counts the messages that a bulk operation would affect, without changing anything. */
 export type DryRun = {
   /** The number of messages on this page that the operation would affect. Add up all pages to get the total. */
@@ -113,15 +132,16 @@ export type TakenJob = {
 };
 
 /** The dry run of a deletion, redrive, move or retry. */
-export type QueueDryRun = DryRun & {
-  /** The first jobs on this page that the operation would affect. The request's field `list` sets their maximum number. */
-  readonly jobs?: readonly TakenJob[];
-  /** Human-readable warnings that the filter may select other messages than the user intends. */
-  readonly warnings?: readonly string[];
-  readonly doubts?: Doubts;
-  /** The value to send as `after` to count the next page. Absent on the last page. */
-  readonly next?: string;
-};
+export type QueueDryRun = DryRun &
+  Shown & {
+    /** The first jobs on this page that the operation would affect. The request's field `list` sets their maximum number. */
+    readonly jobs?: readonly TakenJob[];
+    /** Human-readable warnings that the filter may select other messages than the user intends. */
+    readonly warnings?: readonly string[];
+    readonly doubts?: Doubts;
+    /** The value to send as `after` to count the next page. Absent on the last page. */
+    readonly next?: string;
+  };
 
 /**
  * One page of the dry run of a replay. Without a filter, the first page counts all messages, and later pages subtract the messages that are

@@ -1,11 +1,15 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import { boundOf, parseShown } from '../../broker/operators/shown-queues.ts';
 import type { JsonObject } from '../../broker/policies/json-value.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
+import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { checkNotStream } from '../../broker/topology/stream-requests.ts';
-import { failed } from '../../lib/result.ts';
+import type { QueuesDryRun } from '../../http-api/services.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { type ClearingKind, clearingRequest } from '../../service-definitions/requests/clearing-request.ts';
 import type { TaskKey } from '../../service-definitions/task.ts';
+import type { Removals } from './removals.ts';
 import type { TaskAdministration } from './task-administration.ts';
 
 /** Queues to delete or purge. */
@@ -30,20 +34,53 @@ export interface StartedClearing extends TaskKey {
 export class Clearings {
   readonly #gateway: Pick<ClusterGateway, 'topology'>;
   readonly #tasks: TaskAdministration;
+  readonly #removals: Removals;
 
-  constructor(gateway: Pick<ClusterGateway, 'topology'>, tasks: TaskAdministration) {
+  constructor(gateway: Pick<ClusterGateway, 'topology'>, tasks: TaskAdministration, removals: Removals) {
     this.#gateway = gateway;
     this.#tasks = tasks;
+    this.#removals = removals;
   }
 
-  async start({ kind, vhost, queues: names, user }: ClearingOrder): Promise<Result<StartedClearing>> {
+  async dryRun(order: ClearingOrder): Promise<Result<QueuesDryRun>> {
+    const found = this.#find(order);
+    if (!found.ok) return found;
+    const counted = await this.#removals.ofQueues(order.kind, found.value.queues);
+    return counted.ok ? succeeded({ ...counted.value, missing: found.value.missing }) : counted;
+  }
+
+  /** `given` is the `shown` of a dry run. */
+  async start(order: ClearingOrder, given?: string): Promise<Result<StartedClearing>> {
+    const { kind, vhost, user } = order;
+    const found = this.#find(order);
+    if (!found.ok) return found;
+    const { queues, missing } = found.value;
+    const shown = given === undefined ? undefined : parseShown(given);
+    if (shown?.ok === false) return shown;
+    const unshown = shown && queues.map(queue => boundOf(shown.value, queue)).find(bound => !bound.ok);
+    if (unshown) return unshown;
+    const request = clearingRequest(
+      queues.map(({ id }) => id),
+      shown?.value,
+    ) as unknown as JsonObject;
+    const started = await this.#tasks.start(vhost, {
+      kind,
+      queue: queues[0]!.name,
+      user,
+      total: queues.length,
+      request,
+    });
+    return started.ok ? succeeded({ ...started.value, missing }) : started;
+  }
+
+  /** Fails unless at least one of the queues exists. */
+  #find({ kind, vhost, queues: names }: ClearingOrder): Result<{ queues: QueueRecord[]; missing: string[] }> {
     const { topology } = this.#gateway;
     if (names.length > QUEUES_MAX)
       return invalid(`${names.length} queues are named; one bulk operation takes at most ${QUEUES_MAX}`);
     const queues = [...new Set(names)].flatMap(name => topology.queue(vhost, name) ?? []);
     const missing = [...new Set(names)].filter(name => topology.queue(vhost, name) === undefined);
-    const [first] = queues;
-    if (first === undefined)
+    if (queues.length === 0)
       return failed({
         code: 'invalid',
         text: `there is no queue ${names
@@ -55,8 +92,6 @@ export class Clearings {
       const refused = checkNotStream(queue, 'purging');
       if (refused !== undefined) return failed(refused);
     }
-    const request = clearingRequest(queues.map(({ id }) => id)) as unknown as JsonObject;
-    const started = await this.#tasks.start(vhost, { kind, queue: first.name, user, total: queues.length, request });
-    return started.ok ? { ok: true, value: { ...started.value, missing } } : started;
+    return succeeded({ queues, missing });
   }
 }

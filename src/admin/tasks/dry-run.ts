@@ -1,5 +1,6 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { searchIn } from '../../broker/operators/message-search.ts';
+import { partitionOfPosition } from '../../broker/operators/partition-positions.ts';
 import { hasOwnTime, queuedJobState } from '../../broker/operators/queued-jobs.ts';
 import type { QueuedMessageRow, QueuePosition } from '../../broker/operators/queued-message.ts';
 import { redriveTarget } from '../../broker/operators/redrive-target.ts';
@@ -28,6 +29,7 @@ const PAGE_MAX = 2_000;
 export interface DryRunPage {
   /** The request with which the real operation would start. */
   readonly request: RedriveRequest;
+  readonly shown: string;
   readonly warnings: readonly string[];
   readonly messages: number;
   readonly states: { readonly [State in QueuedJobState]?: number };
@@ -54,7 +56,13 @@ export async function dryRunPage(
     kind,
     source,
     request,
-  }: { readonly kind: RedriveKind; readonly source: QueueRecord; readonly request: RedriveRequest },
+    shown,
+  }: {
+    readonly kind: RedriveKind;
+    readonly source: QueueRecord;
+    readonly request: RedriveRequest;
+    readonly shown: string;
+  },
   from: QueuePosition | undefined,
 ): Promise<Result<DryRunPage>> {
   const { places, count = Number.POSITIVE_INFINITY } = placed(request);
@@ -65,6 +73,7 @@ export async function dryRunPage(
     search,
     places: isCut ? places?.slice(0, count) : places,
     from,
+    through: request.throughParts?.[partitionOfPosition(from?.position ?? 0)] ?? request.through,
     countMax: isCut ? WANTED_MAX : PAGE_MAX,
     bytesMax: 0,
   });
@@ -100,6 +109,7 @@ export async function dryRunPage(
   const messages = taken.length;
   return succeeded({
     request,
+    shown,
     warnings,
     messages,
     taken,

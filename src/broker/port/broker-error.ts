@@ -38,6 +38,8 @@ export type BrokerError =
   | { readonly code: 'in-use'; readonly kind: 'exchange' | 'queue'; readonly vhost: string; readonly name: string }
   | { readonly code: 'unknown-exchange-type'; readonly type: string }
   | { readonly code: 'not-empty'; readonly vhost: string; readonly name: string }
+  /** The request would delete or repeat more than its dry run has shown. It has changed nothing. */
+  | { readonly code: 'more-than-shown'; readonly text: string }
   /** A new object was wanted, and there is already one with this name. */
   | { readonly code: 'exists'; readonly text: string }
   /** A vhost that cannot be deleted until its protection is lifted. */
@@ -58,6 +60,11 @@ export const isTransient = (error: BrokerError): boolean =>
   error.code === 'unavailable' || error.code === 'exclusive-consumer' || 'isTransient' in error;
 
 export const invalid = (text: string) => failed<BrokerError>({ code: 'invalid', text });
+
+export const moreThanShown = (cause: string): BrokerError => ({
+  code: 'more-than-shown',
+  text: `${cause}; nothing was changed`,
+});
 
 /** The error for a missing object that has no code of its own. */
 export const noSuch = (kind: string, place: { readonly vhost: string; readonly name: string }): BrokerError => ({
@@ -110,6 +117,7 @@ export function brokerErrorText(error: BrokerError): string {
       return `the message has ${error.bytes} bytes; the maximum is ${error.bytesMax}`;
     case 'login-refused':
     case 'access-refused':
+    case 'more-than-shown':
     case 'exists':
     case 'protected':
     case 'invalid':

@@ -119,6 +119,10 @@ export const placesOf = (queue: QueueRecord): readonly QueueRecord[] =>
 export const shardOf = ({ home }: Pick<QueueRecord, 'home'>): GroupId | undefined =>
   home.kind === 'shard' ? home.group : undefined;
 
+/** Names the home of a queue, and so the log that has its messages: `s3` for a shard, `n2` for the memory of a node. */
+export const homeKey = ({ home }: Pick<QueueRecord, 'home'>): string =>
+  home.kind === 'shard' ? `s${home.group}` : `n${home.node}`;
+
 /** Whether the shard that the queue has left with its last move still has messages or dead letters of it (R33). */
 export const isInFormerShard = (queue: QueueRecord | undefined): boolean =>
   queue?.previous !== undefined || queue?.leftLetters === true;

@@ -1,6 +1,7 @@
 import { at } from '../../http-api/paths.ts';
-import { CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
-import type { Command } from '../lib/command.ts';
+import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
+import { type Command, EXIT_OK } from '../lib/command.ts';
+import { DELETION_FLAGS, deleteWithMessages } from '../lib/deletion.ts';
 import { objectIn } from '../lib/json-argument.ts';
 import { exchangeInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
@@ -44,13 +45,24 @@ export const EXCHANGE_CHANGE_COMMANDS: readonly Command[] = [
     positionals: [{ name: 'EXCHANGE', count: 'one' }],
     flags: [
       { name: 'if-unused', help: 'only if the exchange is the source of no binding' },
+      ...DELETION_FLAGS,
       IN_VHOST,
       ...CONNECTION_FLAGS,
     ],
     help: 'Delete an exchange, its bindings, and the messages that it delays',
     run: ({ positionals: [name], flags }) => {
       const path = at('exchanges/:vhost/:exchange', vhostIn(flags), exchangeInPath(name!));
-      return sendRequest(flags, 'DELETE', flags.has('if-unused') ? `${path}?if-unused=true` : path);
+      return withAdmin(flags, client =>
+        deleteWithMessages(flags, {
+          what: `exchange '${name}'`,
+          dryRun: () =>
+            client.api('GET', at('warren/exchanges/:vhost/:exchange/removal', vhostIn(flags), exchangeInPath(name!))),
+          remove: async shown => {
+            await client.api('DELETE', `${path}?if-unused=${flags.has('if-unused')}${shown ? `&shown=${shown}` : ''}`);
+            return EXIT_OK;
+          },
+        }),
+      );
     },
   },
 ];

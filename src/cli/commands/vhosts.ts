@@ -2,10 +2,11 @@ import type { ListedRows } from '../../http-api/command-line.ts';
 import { at } from '../../http-api/paths.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
-import { CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import type { FlagSpec } from '../lib/arguments.ts';
-import { changeCommand } from '../lib/change-command.ts';
-import type { Command } from '../lib/command.ts';
+import { changeCommand, sendChange } from '../lib/change-command.ts';
+import { type Command, EXIT_OK } from '../lib/command.ts';
+import { DELETION_FLAGS, deleteWithMessages } from '../lib/deletion.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
 
@@ -57,11 +58,19 @@ export const VHOST_COMMANDS: readonly Command[] = [
   }),
   protectCommand('protect', 'POST', 'Protect a virtual host from deletion'),
   protectCommand('unprotect', 'DELETE', 'Lift the protection of a virtual host from deletion'),
-  changeCommand({
+  {
     name: 'vhosts delete',
     positionals: [{ name: 'NAME', count: 'one' }],
+    flags: [...DELETION_FLAGS, ...CONNECTION_FLAGS],
     help: 'Delete a virtual host with its queues, messages, exchanges and permissions; its connections are closed',
     details: 'The command returns when everything is deleted.',
-    change: ({ positionals: [name] }) => ({ kind: 'delete-vhost', vhost: name! }),
-  }),
+    run: ({ positionals: [name], flags }) =>
+      withAdmin(flags, client =>
+        deleteWithMessages(flags, {
+          what: `virtual host '${name}'`,
+          dryRun: () => client.api('GET', at('warren/vhosts/:vhost/removal', name!)),
+          remove: shown => sendChange(client, { kind: 'delete-vhost', vhost: name!, shown }).then(() => EXIT_OK),
+        }),
+      ),
+  },
 ];

@@ -60,7 +60,7 @@ export async function runBulk(client: AdminClient, given: Given, command: BulkCo
     if (!(await isAgreed(`Replay ${numbered(counts!.messages)}? [y/N] `, flags)))
       throw new AdminError('nothing was replayed; --state selects jobs by their state');
   } else if (isShown) await countDown(`${operation} ${numbered(counts.messages, 'job')}`);
-  const task = await startTask(client, path, withFixedTimes(command.request, counts));
+  const task = await startTask(client, path, asShown(command.request, counts, operation));
   return reportTask(client, task, flags, DID[operation], { ifNone });
 }
 
@@ -81,7 +81,7 @@ async function lookAt(client: AdminClient, given: Given, command: BulkCommand): 
   let [counts, after]: [Counts, (string | number | undefined)?] = [{ messages: 0 }];
   do {
     const count = typeof request.count === 'number' ? request.count - counts.messages : undefined;
-    const page: Fields = { ...withFixedTimes(request, counts), after };
+    const page: Fields = { ...withFixedTimes(request, counts), shown: counts.shown, after };
     const answer =
       operation === 'replay'
         ? await client.api('POST', at('warren/queues/:vhost/:queue/replay', ...place), {
@@ -99,6 +99,13 @@ async function lookAt(client: AdminClient, given: Given, command: BulkCommand): 
     after = answer.next;
   } while (after !== undefined);
   return counts;
+}
+
+/** Returns the request that takes no more than the dry run has counted. A replay is bounded by offsets, and has no count. */
+function asShown(request: Fields, counts: Counts | undefined, operation: BulkOperation): Fields {
+  if (counts?.shown === undefined) return withFixedTimes(request, counts);
+  const count = operation === 'replay' ? undefined : counts.messages;
+  return { ...withFixedTimes(request, counts), shown: counts.shown, count };
 }
 
 /**

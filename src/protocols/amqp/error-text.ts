@@ -34,6 +34,7 @@ export function toAmqpError(error: BrokerError): AmqpError {
       return amqpError('command-invalid', `unknown exchange type '${error.type}'`);
     case 'not-empty':
       return amqpError('precondition-failed', `queue ${named(error)} not empty`);
+    case 'more-than-shown':
     case 'exists':
     case 'protected':
     case 'invalid':

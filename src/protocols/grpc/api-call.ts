@@ -28,6 +28,7 @@ const CODES: Readonly<Record<number, status>> = {
   401: status.PERMISSION_DENIED,
   403: status.PERMISSION_DENIED,
   404: status.NOT_FOUND,
+  409: status.FAILED_PRECONDITION,
   412: status.FAILED_PRECONDITION,
   429: status.RESOURCE_EXHAUSTED,
   503: status.UNAVAILABLE,

@@ -103,6 +103,8 @@ export function fromBrokerError(error: BrokerError): CallError {
       return callError(status.FAILED_PRECONDITION, 'IN_USE', text, place(error));
     case 'not-empty':
       return callError(status.FAILED_PRECONDITION, 'NOT_EMPTY', text, place(error));
+    case 'more-than-shown':
+      return callError(status.FAILED_PRECONDITION, 'NOT_EMPTY', text);
     case 'exists':
       return callError(status.ALREADY_EXISTS, 'EXISTS', text);
     case 'protected':

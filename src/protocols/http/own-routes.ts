@@ -8,7 +8,7 @@ export const OWN_ROUTES =
   /^(warren|schedules|federation-upstreams)(\/|$)|^queues\/:vhost\/:queue\/(redrive|relocate|parts|rate|turns)$/;
 
 /** The operations that take all messages or jobs that their fields do not exclude, and their dry runs. */
-const BULK = /\/(redrive|move|delete-messages|retry|dry-run|replay)$/;
+const BULK = /\/(redrive|move|delete-messages|retry|dry-run|replay)$|^warren\/(delete|purge)-queues\//;
 
 const adviceOn = (name: string): string | undefined =>
   name === 'dry_run' ? 'POST warren/queues/VHOST/QUEUE/dry-run counts what an operation would take' : undefined;

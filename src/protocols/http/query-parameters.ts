@@ -29,6 +29,12 @@ const JOB: QueryParameters = {
 const COUNTED: QueryParameters = {
   counted: ['boolean', 'Whether the response has a body with the number of deleted messages.'],
 };
+const SHOWN: QueryParameters = {
+  shown: [
+    'string',
+    'The value of `shown` in the response to the dry run. The request then takes no more than that has counted.',
+  ],
+};
 const AFTER: QueryParameters = {
   after: ['string', 'The value of `next` in the previous response. Leave it out for the first page.'],
 };
@@ -131,12 +137,20 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'DELETE warren/delays/:vhost/:exchange': ALL,
   'DELETE warren/dead-letters/:vhost': ALL,
   'DELETE queues/:vhost/:queue': {
-    'if-empty': ['boolean', 'Deletes the queue only if no message waits; unacknowledged ones do not count.'],
+    'if-empty': [
+      'boolean',
+      'Deletes the queue only if no message waits. Unacknowledged ones count only in a job queue.',
+    ],
     'if-unused': ['boolean', 'Deletes the queue only if it has no consumers.'],
     ...COUNTED,
+    ...SHOWN,
   },
-  'DELETE queues/:vhost/:queue/contents': COUNTED,
-  'DELETE exchanges/:vhost/:exchange': { 'if-unused': ['boolean', 'Deletes the exchange only if it has no bindings.'] },
+  'DELETE queues/:vhost/:queue/contents': { ...COUNTED, ...SHOWN },
+  'DELETE vhosts/:vhost': SHOWN,
+  'DELETE exchanges/:vhost/:exchange': {
+    'if-unused': ['boolean', 'Deletes the exchange only if it has no bindings.'],
+    ...SHOWN,
+  },
   'POST definitions': IMPORT,
   'POST definitions/:vhost': IMPORT,
   'POST all-configuration': IMPORT,

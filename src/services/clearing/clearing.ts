@@ -1,15 +1,19 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
-import type { InternalBroker } from '../../broker/port/broker.ts';
+import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import { deleteAsShown, purgeAsShown } from '../../broker/operators/shown-queues.ts';
+import type { InternalBroker, PurgeBound, Result } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { type ClearingRequest, queuesIn } from '../../service-definitions/requests/clearing-request.ts';
 import { storeWorker } from '../../service-definitions/task.ts';
 import type { TakenMessage } from '../pump/ends.ts';
 import type { PumpState } from '../pump/pump-options.ts';
-import { TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
+import { type LeaderRequests, TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
 
 export interface ClearingDependencies extends TaskRunDependencies {
   readonly broker: InternalBroker;
+  readonly ask: LeaderRequests['ask'];
 }
 
 /** The number of queues that are cleared at the same time. */
@@ -21,7 +25,8 @@ const REASONS_MAX = 3;
 
 /** Deletes or purges the queues that an operator has selected. */
 export class Clearing extends TaskRun<TakenMessage> {
-  readonly #broker: InternalBroker;
+  readonly #deps: ClearingDependencies;
+  readonly #shown: ClearingRequest['shown'];
   readonly #queues: readonly QueueId[];
   /** The number of queues that were handled. */
   #turns = 0;
@@ -31,8 +36,10 @@ export class Clearing extends TaskRun<TakenMessage> {
 
   constructor(wanted: WantedTask, deps: ClearingDependencies) {
     super(wanted, deps);
-    this.#broker = deps.broker;
-    this.#queues = queuesIn(this.task.order.request as unknown as ClearingRequest);
+    const request = this.task.order.request as unknown as ClearingRequest;
+    this.#deps = deps;
+    this.#shown = request.shown;
+    this.#queues = queuesIn(request);
     this.start();
   }
 
@@ -59,7 +66,9 @@ export class Clearing extends TaskRun<TakenMessage> {
     if (task.isStopped) return this.end('stopped');
     if (!(await this.enter([]))) return;
     while (this.isWanted && this.#turns < this.#queues.length) {
-      const turns = this.#queues.slice(this.#turns, this.#turns + AT_ONCE).map(id => this.#clear(id));
+      const turns = this.#queues
+        .slice(this.#turns, this.#turns + AT_ONCE)
+        .map((id, i) => this.#clear(id, this.#turns + i));
       if ((await Promise.all(turns)).includes(false)) return;
       this.#turns += turns.length;
       this.worker = { ...this.worker!, done: this.#turns };
@@ -69,19 +78,25 @@ export class Clearing extends TaskRun<TakenMessage> {
   }
 
   /** False: the worker had to stop before there was an answer. */
-  async #clear(id: QueueId): Promise<boolean> {
-    return (await this.#tryTo(id)) ?? (await this.answerTo(() => this.#tryTo(id))) ?? false;
+  async #clear(id: QueueId, index: number): Promise<boolean> {
+    const bound = this.#shown && { entries: this.#shown.entries, messagesMax: this.#shown.counts[index]! };
+    return (await this.#tryTo(id, bound)) ?? (await this.answerTo(() => this.#tryTo(id, bound))) ?? false;
   }
 
   /** Undefined: the leader of the queue has not answered. */
-  async #tryTo(id: QueueId): Promise<true | undefined> {
+  async #tryTo(id: QueueId, bound: PurgeBound | undefined): Promise<true | undefined> {
     const { vhost, order } = this.task;
-    const name = this.gateway.topology.queueById(id)?.name;
-    if (name === undefined) return true;
-    const cleared = await InternalClient.ask(this.#broker, { vhost, startedBy: order.user }, session =>
-      order.kind === 'purge-queues'
-        ? session.purgeQueue(name)
-        : session.deleteQueue({ name, ifUnused: false, ifEmpty: false }),
+    const queue = this.gateway.topology.queueById(id);
+    if (queue === undefined) return true;
+    const mark = async (): Promise<Result<QueueMark>> => {
+      const marked = await this.#deps.ask('queue-mark', queue, {});
+      return marked
+        ? succeeded(marked)
+        : failed({ code: 'unavailable', text: `no answer from the leader of '${queue.name}'` });
+    };
+    const clear = order.kind === 'purge-queues' ? purgeAsShown : deleteAsShown;
+    const cleared = await InternalClient.ask(this.#deps.broker, { vhost, startedBy: order.user }, session =>
+      clear({ session, name: queue.name, bound, version: this.gateway.version, mark }),
     );
     this.#refusal = undefined;
     if (cleared.ok || cleared.error.code === 'no-queue') return true;

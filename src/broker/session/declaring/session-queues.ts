@@ -1,11 +1,12 @@
 import { type Failure, failed } from '../../../lib/result.ts';
 import type { Command, CommandOf } from '../../../queue/commands/command-table.ts';
 import { isHistory, queueOfHistory } from '../../../queue/commands/histories.ts';
+import { PURGED_MAX } from '../../../queue/commands/limits.ts';
 import { ask, type PartitionCommand } from '../../gateway/ask-home.ts';
 import type { ClusterGateway, Decision, Home, QueueCount } from '../../gateway/gateway.ts';
-import type { QueueDeclared, Result } from '../../port/broker.ts';
+import type { PurgeBound, QueueDeclared, Result } from '../../port/broker.ts';
 import type { BrokerError } from '../../port/broker-error.ts';
-import { type ConnectionOwner, partitionsOf, type QueueRecord } from '../../records/topology-records.ts';
+import { type ConnectionOwner, homeKey, partitionsOf, type QueueRecord } from '../../records/topology-records.ts';
 import { queueNameOfHistory } from '../../topology/history-queues.ts';
 import { isReplyQueue } from './session-requests.ts';
 import { retryUntilKnown } from './until-known.ts';
@@ -127,9 +128,30 @@ export class SessionQueues {
     return purged?.kind === 'purged' ? { kind: 'purged', messages: messages + purged.messages } : purged;
   }
 
+  /** Purges only the messages that are within the bound, in steps. */
+  async purgeEarlier(queue: QueueRecord, { entries, messagesMax }: PurgeBound): Promise<Decision | undefined> {
+    let messages = 0;
+    const attempt = async (): Promise<Decision | undefined> => {
+      const partitions = this.partitions(queue);
+      if (partitions.length === 0) return { kind: 'no-such-queue' };
+      for (const partition of partitions) {
+        const through = entries[homeKey(partition.record)] ?? 0;
+        for (let hasMore = true; hasMore;) {
+          const countMax = Math.min(PURGED_MAX, messagesMax - messages);
+          const purged = await request(partition, { kind: 'purge-earlier', through, countMax });
+          if (purged?.kind !== 'purged') return purged;
+          messages += purged.messages;
+          hasMore = purged.messages === PURGED_MAX;
+        }
+      }
+      return { kind: 'purged', messages };
+    };
+    return this.whenThere(queue, () => retryUntilKnown(attempt));
+  }
+
   async delete(
     queue: QueueRecord,
-    conditions: Pick<CommandOf<'delete-queue'>, 'ifUnused' | 'ifEmpty'>,
+    conditions: Pick<CommandOf<'delete-queue'>, 'ifUnused' | 'ifEmpty' | 'messagesMax'>,
   ): Promise<Decision | undefined> {
     const { siblings } = this.current(queue);
     // Without further partitions, the request must not wait here, or later publishes would overtake it (R1).

@@ -1,5 +1,6 @@
 import type { QueueId } from '../../../lib/ids.ts';
 import { failed } from '../../../lib/result.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import { invalidArgument } from '../../arguments/argument-checks.ts';
 import { PARTITIONS, whyOnePartition } from '../../arguments/partition-arguments.ts';
 import { ignoredDifferences } from '../../arguments/queue-argument-checks.ts';
@@ -12,12 +13,14 @@ import type {
   BrokerSession,
   ExchangeBindingRequest,
   ExchangeDeclareRequest,
+  PurgeBound,
   QueueDeclared,
   QueueDeclareRequest,
   QueueOrder,
   Result,
 } from '../../port/broker.ts';
 import type { BrokerError } from '../../port/broker-error.ts';
+import { moreThanShown } from '../../port/broker-error.ts';
 import { checkNotReserved, EVENT_EXCHANGE, LOG_EXCHANGE, withoutLineBreaks } from '../../port/names.ts';
 import type { OpenStream, SuperStream } from '../../port/stream.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
@@ -161,10 +164,18 @@ export class SessionTopology {
     const divided = request.ifEmpty && checkOnePartition(this.queues.current(queue), 'if-empty');
     if (divided) return failed(divided);
     this.#deps.events?.requested('queue.deleted', queue.name);
-    const outcome = await this.queues.delete(queue, request);
+    const { version, parameters } = this.#deps.gateway;
+    const { ifUnused, ifEmpty } = request;
+    // As in RabbitMQ, `if-empty` ignores unacknowledged messages. In a job queue they are running jobs, and count.
+    const wanted = ifEmpty && parameters.jobSettings(queue) !== undefined ? 0 : request.messagesMax;
+    const messagesMax = version >= VERSIONS.v2_0_0 ? wanted : undefined;
+    const outcome = await this.queues.delete(queue, { ifUnused, ifEmpty, messagesMax });
     const { vhost, name } = queue;
     if (outcome?.kind === 'in-use') return failed({ code: 'in-use', kind: 'queue', vhost, name });
-    if (outcome?.kind === 'not-empty') return failed({ code: 'not-empty', vhost, name });
+    if (outcome?.kind === 'not-empty')
+      return failed(
+        ifEmpty ? { code: 'not-empty', vhost, name } : moreThanShown(`queue '${name}' has got more messages`),
+      );
     if (outcome !== undefined && NOT_DECIDED.has(outcome.kind)) return this.queues.gone(queue, outcome);
     const messageCount = outcome?.kind === 'deleted' ? outcome.messages : 0;
     if (outcome?.kind === 'deleted' && !isTemporary(queue)) {
@@ -176,13 +187,13 @@ export class SessionTopology {
     return { ok: true, value: { messageCount } };
   }
 
-  async purgeQueue(name: string): Promise<Result<{ readonly messageCount: number }>> {
+  async purgeQueue(name: string, bound?: PurgeBound): Promise<Result<{ readonly messageCount: number }>> {
     const found = this.queues.find(name);
     if (!found.ok) return found;
     const refusal = checkNotStream(found.value, 'queue.purge');
     if (refusal) return failed(refusal);
     await this.#readyAgain(found.value);
-    const outcome = await this.queues.purge(found.value);
+    const outcome = await (bound ? this.queues.purgeEarlier(found.value, bound) : this.queues.purge(found.value));
     if (outcome?.kind !== 'purged') return this.queues.gone(found.value, outcome);
     this.#options.by?.did({ event: 'queue.purged', ...nameOf(found.value), messages: outcome.messages });
     return { ok: true, value: { messageCount: outcome.messages } };

@@ -15,6 +15,7 @@ const CONDITIONS: Readonly<Record<BrokerError['code'], Condition>> = {
   'in-use': 'amqp:precondition-failed',
   'unknown-exchange-type': 'amqp:invalid-field',
   'not-empty': 'amqp:precondition-failed',
+  'more-than-shown': 'amqp:precondition-failed',
   exists: 'amqp:precondition-failed',
   protected: 'amqp:precondition-failed',
   invalid: 'amqp:invalid-field',

@@ -110,13 +110,17 @@ const password = (value: unknown, name: string) =>
   value === 'none' ? value : ('clear' in object(value, name) ? CLEAR : HASH).read(value);
 
 const [user, vhost, name] = [text, text, text];
+const shown = optional(text);
 const tagged = { mustBeNew: usually(false, flag), tags: optional(texts) };
 
 const CHANGES = {
   user: change(fields({ user, password: optional(password), ...tagged }), changeUser),
   'delete-user': change(fields({ user }), ({ administration }, { user }) => administration.deleteUser(user)),
   vhost: change(fields({ vhost, description: optional(text), ...tagged }), changeVhost),
-  'delete-vhost': change(fields({ vhost }), ({ administration }, { vhost }) => administration.deleteVhost(vhost)),
+  'delete-vhost': change(fields({ vhost, shown }), async ({ administration, removals }, { vhost, shown }) => {
+    const checked = await removals.checkContainer({ vhost }, shown);
+    return checked.ok ? administration.deleteVhost(vhost) : checked;
+  }),
   permissions: change(fields({ user, vhost, configure: text, write: text, read: text }), ({ administration }, body) =>
     administration.setPermissions(body),
   ),

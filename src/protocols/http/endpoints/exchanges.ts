@@ -95,10 +95,17 @@ const declareExchange = action(
 );
 
 const deleteExchange = action('management', async (call: Call) => {
-  const { vhost, name } = findExchange(call);
+  const exchange = findExchange(call);
+  const { vhost, name } = exchange;
   const request = { name, ifUnused: condition(call.query, 'if-unused') };
+  orRefuse(await call.management.removals.checkContainer({ vhost, exchange }, call.query.shown));
   await inSession(call, vhost, async session => orRefuse(await session.deleteExchange(request)));
   return NO_CONTENT;
+});
+
+const previewRemoval = action('management', async (call: Call) => {
+  const exchange = findExchange(call);
+  return ok(orRefuse(await call.management.removals.ofContainer({ vhost: exchange.vhost, exchange })));
 });
 
 /** As in RabbitMQ, a missing exchange is no error. */
@@ -119,6 +126,10 @@ export const EXCHANGES = declared({
     GET: showExchange,
     PUT: declareExchange,
     DELETE: deleteExchange,
+  },
+  '/warren/exchanges/:vhost/:exchange/removal': {
+    about: '[Counts the delayed messages](reference/http-api.md#dry-runs) that would be deleted with an exchange',
+    GET: previewRemoval,
   },
   '/exchanges/:vhost/:exchange/publish': { about: 'Publishes a message, and answers when it is stored', POST: PUBLISH },
   '/exchanges/:vhost/:exchange/bindings/source': {

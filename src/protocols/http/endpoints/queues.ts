@@ -3,6 +3,7 @@ import { bindingRowsOfQueue } from '../../../admin/lists/topology-rows.ts';
 import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
 import { PARTITIONS_MAX } from '../../../broker/arguments/own-queue-arguments.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
+import { deleteAsShown, purgeAsShown } from '../../../broker/operators/shown-queues.ts';
 import type { QueueOrder } from '../../../broker/port/broker.ts';
 import { placesOf, type QueueRecord } from '../../../broker/records/topology-records.ts';
 import { order } from '../../../broker/session/declaring/queue-orders.ts';
@@ -221,20 +222,21 @@ const declareQueue = action(
   fields({ durable: usually(false, flag), auto_delete: usually(false, flag), arguments: table }),
 );
 
-const deleteQueue = action('management', async (call: Call) => {
-  const { vhost, name } = findQueue(call);
-  const request = { name, ifUnused: condition(call.query, 'if-unused'), ifEmpty: condition(call.query, 'if-empty') };
-  return gone(call, await inSession(call, vhost, async session => orRefuse(await session.deleteQueue(request))));
+const deleteQueue = action('management', (call: Call) => {
+  const conditions = { ifUnused: condition(call.query, 'if-unused'), ifEmpty: condition(call.query, 'if-empty') };
+  return clearQueue(call, queue => deleteAsShown(queue, conditions));
 });
 
-const purgeQueue = action('management', async (call: Call) => {
-  const { vhost, name } = findQueue(call);
-  return gone(call, await inSession(call, vhost, async session => orRefuse(await session.purgeQueue(name))));
-});
+const purgeQueue = action('management', (call: Call) => clearQueue(call, purgeAsShown));
 
 /** Answers with the number of deleted messages only on request, because RabbitMQ has no such answer. */
-const gone = ({ query }: Call, { messageCount }: { readonly messageCount: number }) =>
-  condition(query, 'counted') ? ok({ messages: messageCount }) : NO_CONTENT;
+async function clearQueue(call: Call, clear: typeof purgeAsShown) {
+  const { management, query } = call;
+  const record = findQueue(call);
+  const queue = orRefuse(management.removals.toClear(record, query.shown));
+  const { messageCount } = orRefuse(await inSession(call, record.vhost, session => clear({ ...queue, session })));
+  return condition(query, 'counted') ? ok({ messages: messageCount }) : NO_CONTENT;
+}
 
 /** Carries out an operator's order about the queue in the path. */
 export async function orderQueue(call: Call, wanted: QueueOrder) {

@@ -4,7 +4,6 @@ import { filterWarnings } from '../../../admin/tasks/filter-warnings.ts';
 import type { RedriveOrder } from '../../../admin/tasks/redrives.ts';
 import type { TaskStatus } from '../../../admin/tasks/task-administration.ts';
 import { type BrokerError, brokerErrorText } from '../../../broker/port/broker-error.ts';
-import type { ClearingKind } from '../../../service-definitions/requests/clearing-request.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
@@ -22,7 +21,7 @@ import {
 } from '../requests/fields.ts';
 import { badRequest, notFound, refusalOf, unavailable } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
-import { vhostOf, visible } from '../requests/vhost-scope.ts';
+import { visible } from '../requests/vhost-scope.ts';
 import { searchJson } from '../rows/search-row.ts';
 import { cursorIn, messageJson } from './browsing.ts';
 import { findQueue } from './queues.ts';
@@ -51,8 +50,9 @@ const taskJson = ({ vhost, id, order, endedMs, ...task }: TaskStatus) => ({
 const WANTED = {
   ...SEARCH_FIELDS,
   also: optional(listOf(fields(SEARCH_FIELDS))),
-  count: optional(whole(1)),
+  count: optional(whole(0)),
   positions: optional(texts),
+  shown: optional(text),
 } as const;
 const CHOICE = {
   ...WANTED,
@@ -73,12 +73,12 @@ function orderOf<To extends string | undefined>(
   const { management, caller, body } = call;
   const { vhost, name: queue } = findQueue(call);
   const access = management.accessOf(caller.identity, vhost);
-  const { to, count, rate, positions } = body;
+  const { to, count, rate, positions, shown } = body;
   const refused: BrokerError | undefined =
     access.queue('read', queue) ?? (to === undefined ? access.exchange('write', '') : access.store(to));
   if (refused !== undefined) throw refusalOf(refused);
   const writable = to === undefined ? access.jobQueues.writable() : undefined;
-  return { vhost, queue, user: caller.user, to, writable, search: wantedOrder(body), positions, count, rate };
+  return { vhost, queue, user: caller.user, to, writable, search: wantedOrder(body), positions, count, rate, shown };
 }
 
 /** Answers with a task that was just started. `missing` are names of queues that do not exist. */
@@ -125,8 +125,8 @@ function orderWithin(call: Call<FieldValues<typeof WANTED>>): RedriveOrder {
   const { vhost, name: queue } = findQueue(call);
   const refused = management.accessOf(caller.identity, vhost).queue('read', queue);
   if (refused !== undefined) throw refusalOf(refused);
-  const { count, positions } = body;
-  return { vhost, queue, user: caller.user, search: wantedOrder(body), positions, count };
+  const { count, positions, shown } = body;
+  return { vhost, queue, user: caller.user, search: wantedOrder(body), positions, count, shown };
 }
 
 const remove = action(
@@ -154,7 +154,7 @@ function takenJson({ row, state }: DryRunPage['taken'][number]) {
   return { position, id, name, state };
 }
 
-/** Runs one page of a dry run. For the next page, the client sends the cursor `after`, and lowers `count` by the jobs counted so far. */
+/** Runs one page of a dry run. For the next page, the client sends the cursor `after` and the first page's `shown`, and lowers `count` by the jobs counted so far. */
 const dryRun = action(
   'management',
   async call => {
@@ -182,24 +182,6 @@ const dryRun = action(
     request_id: optional(text),
   }),
 );
-
-/** Starts a task that deletes or purges the queues in `queues`. */
-const clear = (kind: ClearingKind, permission: 'configure' | 'read') =>
-  action(
-    'management',
-    async call => {
-      const { management, caller, body } = call;
-      const vhost = vhostOf(call);
-      const access = management.accessOf(caller.identity, vhost);
-      for (const queue of body.queues) {
-        const refused = access.queue(permission, queue);
-        if (refused !== undefined) throw refusalOf(refused);
-      }
-      const order = { kind, vhost, queues: body.queues, user: caller.user };
-      return begun(call, orRefuse(await management.clearings.start(order)));
-    },
-    fields({ queues: texts }),
-  );
 
 /** The conditions of a task can quote messages, so they are left out for users who may not see those. */
 function shownTask({ management, caller }: Call, task: TaskStatus) {
@@ -251,14 +233,6 @@ export const TASKS = declared({
     about:
       'Counts the jobs that an `operation` (`delete`, `redrive`, `move` or `retry`) [would take](reference/dead-letters.md#dry-runs) among the next few thousand messages, and changes nothing; `list: N` names the first N of them',
     POST: dryRun,
-  },
-  '/warren/delete-queues/:vhost': {
-    about: 'Starts a bulk operation that deletes up to 5,000 queues',
-    POST: clear('delete-queues', 'configure'),
-  },
-  '/warren/purge-queues/:vhost': {
-    about: 'Starts a bulk operation that purges up to 5,000 queues',
-    POST: clear('purge-queues', 'read'),
   },
   '/warren/jobs': {
     about: 'Lists the [bulk operations](use/dead-letters.md#bulk-operations), such as redrives, and their progress',

@@ -108,9 +108,15 @@ const putVhost = action(
 );
 
 const deleteVhost = action('administrator', async (call: Call) => {
-  orRefuse(await call.management.administration.deleteVhost(findVhost(call).vhost));
+  const { vhost } = findVhost(call);
+  orRefuse(await call.management.removals.checkContainer({ vhost }, call.query.shown));
+  orRefuse(await call.management.administration.deleteVhost(vhost));
   return NO_CONTENT;
 });
+
+const previewRemoval = action('administrator', async (call: Call) =>
+  ok(orRefuse(await call.management.removals.ofContainer({ vhost: findVhost(call).vhost }))),
+);
 
 const protect = (isOn: boolean) =>
   action('administrator', async (call: Call) => {
@@ -125,6 +131,10 @@ export const VHOSTS = declared({
     GET: showVhost,
     PUT: putVhost,
     DELETE: deleteVhost,
+  },
+  '/warren/vhosts/:vhost/removal': {
+    about: '[Counts the messages](reference/http-api.md#dry-runs) that would be deleted with a virtual host',
+    GET: previewRemoval,
   },
   '/vhosts/:vhost/deletion/protection': {
     about: '`POST` protects a virtual host from deletion, `DELETE` lifts the protection',

@@ -1,5 +1,6 @@
 import { type BrokerError, brokerErrorText } from '../../../broker/port/broker-error.ts';
 import type { RefusalCode } from '../../../http-api/common.ts';
+import { MORE_THAN_SHOWN } from '../../../http-api/dry-runs.ts';
 
 /**
  * An error in the form of RabbitMQ's HTTP API. Actions throw it, and the server answers with it. `message` is a sentence for people;
@@ -66,6 +67,8 @@ export function refusalOf(error: BrokerError): Refusal {
       return unavailable(text);
     case 'not-implemented':
       return badRequest(text).withCode('NOT_IMPLEMENTED');
+    case 'more-than-shown':
+      return new Refusal(409, MORE_THAN_SHOWN, text);
     case 'exists':
     case 'protected':
       return new Refusal(412, 'precondition_failed', text);

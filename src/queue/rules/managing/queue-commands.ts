@@ -18,6 +18,7 @@ export const LOOK_AT_READY: ReadonlySet<Command['kind']> = new Set([
   'consume',
   'get',
   'purge',
+  'purge-earlier',
   'remove-messages',
   'message-status',
   'cancel-job',
@@ -88,8 +89,10 @@ export function deleteQueueIf(state: ShardState, command: CommandOf<'delete-queu
   const queue = state.queues.get(command.queue);
   if (!queue) return { kind: 'no-such-queue' };
   if (command.ifUnused && (queue.consumerCount > 0 || queue.firstLeased !== undefined)) return { kind: 'in-use' };
-  if (command.ifEmpty && queue.messages.waiting + queue.messages.delayed > 0) return { kind: 'not-empty' };
+  const { waiting, delayed, unacked } = queue.messages;
+  const { ifEmpty, messagesMax = Number.POSITIVE_INFINITY } = command;
+  if ((ifEmpty && waiting + delayed > 0) || waiting + delayed + unacked > messagesMax) return { kind: 'not-empty' };
   // The new shard deletes the queue, and then the leader of this one ends its partition.
-  if (queue.isSealed) return { kind: 'deleted', messages: queue.messages.waiting + queue.messages.delayed };
+  if (queue.isSealed) return { kind: 'deleted', messages: waiting + delayed };
   return { kind: 'deleted', messages: deleteQueue(state, queue) };
 }

@@ -1,0 +1,105 @@
+import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
+import { boundOf, NOT_SHOWN, parseShown, type QueueToClear, shownText } from '../../broker/operators/shown-queues.ts';
+import type { Result } from '../../broker/port/broker.ts';
+import { moreThanShown } from '../../broker/port/broker-error.ts';
+import { type ExchangeRecord, homeKey, placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { delayQueue } from '../../broker/topology/delay-queues.ts';
+import type { ContentsDryRun, QueuesDryRun } from '../../http-api/services.ts';
+import type { QueueId } from '../../lib/ids.ts';
+import { failed, succeeded } from '../../lib/result.ts';
+import type { ClearingKind } from '../../service-definitions/requests/clearing-request.ts';
+import { type AskingDependencies, leaderAnswer } from '../messages/leader-answer.ts';
+import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+
+export interface RemovalsDependencies extends AskingDependencies {
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'version'>;
+  readonly questions: Pick<ClusterQuestions, 'ask' | 'shards'>;
+  readonly count: (queues: readonly QueueId[]) => Promise<ReadonlyMap<QueueId, QueueStatistics>>;
+}
+
+/** A virtual host, or one of its exchanges. */
+export interface Container {
+  readonly vhost: string;
+  readonly exchange?: ExchangeRecord;
+}
+
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
+
+/** Counts the messages that a purge or the deletion of an object would remove, and holds the request to that; see `shown-queues.ts`. */
+export class Removals {
+  readonly #deps: RemovalsDependencies;
+
+  constructor(deps: RemovalsDependencies) {
+    this.#deps = deps;
+  }
+
+  async ofQueues(kind: ClearingKind, queues: readonly QueueRecord[]): Promise<Result<Omit<QueuesDryRun, 'missing'>>> {
+    // The entries are read before the counts, so each message that they cover is counted.
+    const entries: Record<string, number> = {};
+    for (const [key, place] of new Map(queues.flatMap(placesOf).map(place => [homeKey(place), place]))) {
+      const mark = await leaderAnswer(this.#deps, 'queue-mark', { ...place, isPart: true }, {});
+      if (!mark.ok) return mark;
+      entries[key] = mark.value.entry;
+    }
+    const counted = await this.#count(queues);
+    if (!counted.ok) return counted;
+    const rows = counted.value.map(({ ready, resting, unacked }, i) => ({
+      name: queues[i]!.name,
+      messages: ready + resting + (kind === 'delete-queues' ? unacked : 0),
+      running: unacked,
+    }));
+    const counts = Object.fromEntries(rows.map(({ messages }, i) => [queues[i]!.id, messages]));
+    return succeeded({ messages: sum(Object.values(counts)), queues: rows, shown: shownText({ entries, counts }) });
+  }
+
+  /** Returns what `purgeAsShown` and `deleteAsShown` need besides a session. */
+  toClear(queue: QueueRecord, shown: string | undefined): Result<Omit<QueueToClear, 'session'>> {
+    const parsed = shown === undefined ? undefined : parseShown(shown);
+    const bound = parsed?.ok ? boundOf(parsed.value, queue) : parsed;
+    if (bound?.ok === false) return bound;
+    const mark = () => leaderAnswer(this.#deps, 'queue-mark', queue, {});
+    return succeeded({ name: queue.name, bound: bound?.value, version: this.#deps.gateway.version, mark });
+  }
+
+  /** Counts the messages of the queues, their waiting dead letters, and the messages that exchanges delay. */
+  async ofContainer({ vhost, exchange }: Container): Promise<Result<ContentsDryRun>> {
+    const { gateway, questions } = this.#deps;
+    const { topology } = gateway;
+    const counted = await this.#count(exchange ? [] : topology.queues(vhost));
+    if (!counted.ok) return counted;
+    let messages = sum(counted.value.map(one => one.ready + one.resting + one.unacked + one.deadLetters));
+    for (const record of exchange ? [exchange] : topology.exchanges(vhost)) {
+      if (!topology.exchange(vhost, record.name)?.delays) continue;
+      for (const shard of questions.shards()) {
+        const mark = await leaderAnswer(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
+        if (!mark.ok) return mark;
+        messages += mark.value.ready + mark.value.delayed;
+      }
+    }
+    return succeeded({ messages, shown: String(messages) });
+  }
+
+  /** Fails if the container has more messages than its dry run has shown. */
+  async checkContainer(container: Container, shown: string | undefined): Promise<Result<void>> {
+    if (shown === undefined) return succeeded(undefined);
+    if (!/^\d{1,15}$/.test(shown)) return NOT_SHOWN;
+    const now = await this.ofContainer(container);
+    if (!now.ok) return now;
+    const { messages } = now.value;
+    if (messages <= Number(shown)) return succeeded(undefined);
+    const what = container.exchange ? `exchange '${container.exchange.name}'` : `virtual host '${container.vhost}'`;
+    return failed(moreThanShown(`${what} now has ${messages} to delete instead of ${shown}`));
+  }
+
+  /** Returns the numbers in the order of the queues. A queue that was deleted meanwhile has no messages. */
+  async #count(queues: readonly QueueRecord[]): Promise<Result<Counted[]>> {
+    const counts = await this.#deps.count(queues.map(({ id }) => id));
+    const silent = queues.find(({ id }) => !counts.has(id) && this.#deps.gateway.topology.queueById(id) !== undefined);
+    if (silent === undefined) return succeeded(queues.map(({ id }) => counts.get(id) ?? NOTHING));
+    return failed({ code: 'unavailable', text: `no answer from the leader of '${silent.name}'` });
+  }
+}
+
+const NOTHING = { ready: 0, resting: 0, unacked: 0, deadLetters: 0 };
+type Counted = typeof NOTHING;
