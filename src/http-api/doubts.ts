@@ -6,7 +6,7 @@ export type Doubts = {
   readonly reason: number;
   /**
    * The number of messages that match a filter by time, but are still delayed. A deletion skips them unless the filter also selects the
-   * state `scheduled` or `retrying`.
+   * state `delayed`, `scheduled` or `retrying`.
    */
   readonly delayed?: number;
 };
@@ -34,9 +34,6 @@ export function doubtTexts({ time, reason, delayed = 0 }: Doubts, fate: 'left' |
   return [
     ...about(time, `${its(time)} time is not known exactly, and may be outside the given range`),
     ...about(reason, `${its(reason)} reason has other numbers than the filter, or ends with a cause; ${remedy}`),
-    ...about(
-      delayed,
-      `${its(delayed)} delay is not over; to name such jobs, add --state scheduled or --state retrying`,
-    ),
+    ...about(delayed, `${its(delayed)} delay is not over; to name such jobs, add --state delayed`),
   ];
 }

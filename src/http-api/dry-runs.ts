@@ -1,4 +1,5 @@
 import { addedDoubts, doubtTexts } from './doubts.ts';
+import { UNFINISHED_STATES } from './job-states.ts';
 import type { QueueDryRun, ReplayCount, Shown, TaskSearch } from './services.ts';
 
 /** Shared by the command line and the web UI: adds up the pages of a dry run, and builds the texts that describe the result. */
@@ -9,7 +10,7 @@ export const MORE_THAN_SHOWN = 'more_than_shown';
 export type BulkOperation = 'delete' | 'redrive' | 'move' | 'retry' | 'replay';
 
 /** The job states for which a replay needs a warning: an unfinished job would run twice, and a cancelled job would run after all. */
-export const RISKY_STATES = ['waiting', 'delayed', 'running', 'cancelled'] as const;
+export const RISKY_STATES = [...UNFINISHED_STATES, 'cancelled'] as const;
 /** The job states in which a job may also be in a dead-letter queue. */
 const DEAD_STATES = ['failed', 'expired', 'dropped'];
 

@@ -1,9 +1,8 @@
+import type { JobStateName } from './job-states.ts';
 import type { Payload } from './jobs.ts';
 
-export const LISTED_STATES = ['waiting', 'delayed', 'running', 'failed', 'done'] as const;
-
-/** The states by which the jobs of a job queue are listed. */
-export type ListedState = (typeof LISTED_STATES)[number];
+/** The state of a job in a list. */
+export type ListedState = Exclude<JobStateName, 'retrying' | 'scheduled'>;
 
 /** The numbers of jobs in a job queue. */
 export type JobCounts = {

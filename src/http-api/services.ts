@@ -1,6 +1,6 @@
 import type { NameInVhost } from './common.ts';
 import type { Doubts } from './doubts.ts';
-import type { QueuedJobState } from './job-states.ts';
+import type { QueuedJobState, StateFilter } from './job-states.ts';
 
 /** The filter that selects the messages of a bulk operation. */
 export type TaskSearch = {
@@ -15,7 +15,7 @@ export type TaskSearch = {
   readonly also?: readonly Omit<TaskSearch, 'also' | 'chosen'>[];
   /** The name of the job. */
   readonly name?: string;
-  readonly job_state?: QueuedJobState;
+  readonly job_state?: StateFilter;
   /** A topic pattern that the routing key must match. */
   readonly key?: string;
   /** A string that the body must contain. */

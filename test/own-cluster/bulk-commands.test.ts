@@ -68,7 +68,7 @@ it('deletes delayed jobs by time only if their state is named, and shows the tim
   expect(await messages('delete', 'jobs', '--older-than', '1h')).toEqual({
     code: 0,
     out: 'deleted 1 message\n',
-    error: expect.stringContaining('add --state scheduled'),
+    error: expect.stringContaining('add --state delayed'),
   });
   expect((await messages('delete', 'jobs', '--older-than', '1h', '--state', 'scheduled')).out).toBe(
     'deleted 1 message\n',

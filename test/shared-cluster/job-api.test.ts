@@ -10,6 +10,7 @@ import {
   type Schema,
   type Warren,
 } from '../../src/client/client.ts';
+import { STATE_FILTERS } from '../../src/http-api/job-states.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
@@ -130,6 +131,42 @@ describe.concurrent('a key', () => {
     expect(await listed(jobs)).toMatchObject([{ data: 1 }, { data: 2 }]);
     await messages.close();
   });
+});
+
+it.concurrent('each filter accepts each name of a state', async ({ expect }) => {
+  await policy('filtered', { 'history-max-age': '1D' });
+  const jobs = await warren.jobs('filtered', { retryAfterMs: HOUR_MS });
+  for (const id of ['done', 'failed', 'retrying']) await jobs.publish(id, { id });
+  const worker = jobs.work(id =>
+    id === 'failed' ? Promise.reject(new PermanentError('gone')) : id === 'done' || fail(),
+  );
+  await expect.poll(() => jobs.counts()).toMatchObject({ waiting: 0, running: 0, delayed: 1, failed: 1 });
+  await worker.stop();
+  await jobs.publish('scheduled', { id: 'scheduled', delayMs: HOUR_MS });
+  await jobs.publish('waiting', { id: 'waiting' });
+  await (await jobs.publish('cancelled', { id: 'cancelled' })).cancel();
+
+  const delayed = ['retrying', 'scheduled'];
+  const queued: Record<string, string[]> = { delayed, resting: delayed, ready: ['waiting'] };
+  for (const id of ['waiting', ...delayed]) queued[id] = [id];
+  const found = async (route: string, filter: object) => {
+    const { json } = await http.ask('POST', `/api/warren/queues/%2F/filtered/${route}`, filter);
+    return (json as { messages: { payload: string }[] }).messages.map(({ payload }) => JSON.parse(payload));
+  };
+  for (const state of STATE_FILTERS) {
+    const inQueue = queued[state] ?? [];
+    const all = ['done', 'failed', 'cancelled'].includes(state) ? [state] : inQueue;
+    const ids = (await listed(jobs, { state })).map(({ id }) => id);
+    expect([ids, await found('history', { states: [state] })], state).toEqual([all, all]);
+    expect([await found('find', { job_state: state }), await found('find', { state })], state).toEqual([
+      inQueue,
+      inQueue,
+    ]);
+  }
+  expect(await listed(jobs, { state: 'cancelled' })).toMatchObject([{ state: 'cancelled' }]);
+  expect(await jobs.retry({ state: 'retrying' })).toBe(1);
+  await http.ask('POST', '/api/warren/queues/%2F/filtered/delete-messages', { job_state: 'delayed' });
+  await expect.poll(() => jobs.counts()).toMatchObject({ waiting: 2, delayed: 0 });
 });
 
 describe.concurrent('a job', () => {

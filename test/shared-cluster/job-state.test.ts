@@ -365,7 +365,7 @@ it('lists past jobs by their states, and the failed attempts at one', async () =
     { state: 'failed', attempts: 2, worker: 'pay-2' },
   ]);
   const unknown = await runWarren(cluster, 'messages', 'history', 'payments', '--state', 'lost');
-  expect(unknown.error).toContain('states must be states of messages');
+  expect(unknown.error).toContain('states must be waiting or delayed');
 });
 
 it('refuses a queue that does not track its messages', async () => {

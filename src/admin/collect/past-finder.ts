@@ -8,7 +8,7 @@ import type { MessageView } from '../../message/message-block.ts';
 import { type BasicProperties, messageIdOf, trackedIdOf } from '../../message/properties.ts';
 import { isPublishedRetry } from '../../message/published-retry.ts';
 import { isHistory, queueOfHistory } from '../../queue/commands/histories.ts';
-import { isRetried, type MessageState } from '../../queue/commands/message-status.ts';
+import { isRetried, type MessageStatus } from '../../queue/commands/message-status.ts';
 import type { PastStatus, PastStatuses } from '../../queue/views/past-status.ts';
 import type { ShardData } from './ask-leader.ts';
 import { readBundle } from './bundled-messages.ts';
@@ -44,15 +44,19 @@ export class PastFinder {
    * Returns the state of a message's job. If a later message continues the job, that message decides. A job that has ended after the shard
    * time `atMs` counts as running.
    */
-  async stateOfJob(message: MessageView, row: QueuedMessageRow, atMs: number): Promise<MessageState> {
+  async stateOfJob(
+    message: MessageView,
+    row: QueuedMessageRow,
+    atMs: number,
+  ): Promise<Pick<MessageStatus, 'state' | 'attempts'>> {
     const past = await this.of(message, row);
-    if (past === undefined) return 'unknown';
+    if (past === undefined) return { state: 'unknown', attempts: 0 };
     const { browser } = this.#shard.machine;
     const later =
       past.isRepeated && browser.statusOf(queueOfHistory(this.#history), digestOf(trackedIdOf(message.properties)!));
     const job = later || past.status;
-    if (RISKY_STATES.some(risky => risky === job.state)) return job.state;
-    return job.atMs > atMs ? 'running' : job.state;
+    const isCurrent = job.atMs <= atMs || RISKY_STATES.some(risky => risky === job.state);
+    return isCurrent ? job : { ...job, state: 'running' };
   }
 
   /**

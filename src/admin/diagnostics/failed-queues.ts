@@ -7,6 +7,7 @@ import { type Death, lastDeathOf } from '../../message/first-life.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
+import { lengthOf } from '../messages/job-counts.ts';
 import type { Messages } from '../messages/messages.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
 import { DeadLetterRoutes, type DeadLetterRoutesDependencies } from './dead-letter-routes.ts';
@@ -29,8 +30,6 @@ export interface FailedQueuesDependencies extends DeadLetterRoutesDependencies {
 }
 
 const SOURCES_SHOWN = 3;
-
-const lengthOf = ({ ready, unacked, resting }: FilledQueue['counts']): number => ready + unacked + resting;
 
 /**
  * Finds failed messages. They are in queues that receive dead letters, send none, and have no consumer. Queues in which messages wait for a

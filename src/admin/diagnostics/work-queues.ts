@@ -4,7 +4,6 @@
  */
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { deadLetterQueues } from '../../broker/operators/dead-letter-queues.ts';
-import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { isCeleryBroadcast, isCeleryDelayQueue } from '../../broker/topology/celery.ts';
 import type { WorkQueue } from '../../http-api/work-queues.ts';
@@ -12,6 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
 import { bindingRowsOfQueue } from '../lists/topology-rows.ts';
+import { countJobs, lengthOf } from '../messages/job-counts.ts';
 import type { Messages } from '../messages/messages.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
 import { FailedJobCounter } from './failed-jobs.ts';
@@ -51,8 +51,6 @@ interface Shares {
 }
 
 const keyOf = (vhost: string, name: string): string => JSON.stringify([vhost, name]);
-
-const lengthOf = ({ ready, unacked, resting }: QueueStatistics): number => ready + unacked + resting;
 
 export class WorkQueues {
   readonly #deps: WorkQueuesDependencies;
@@ -106,18 +104,20 @@ export class WorkQueues {
     return queue => {
       const { counts } = rowOf(queue);
       const end = deadLetterQueueOf.get(queue.id);
-      const failed = end && failedOf(queue, end);
-      const { waitingSinceMs: sinceMs, retrying = 0 } = counts ?? {};
-      const isFailing = counts === undefined || retrying + (failed ?? 0) > 0;
+      const deadLetters = end && failedOf(queue, end);
+      const jobs = counts && countJobs(counts, deadLetters);
+      const { failed } = jobs ?? { failed: deadLetters };
+      const sinceMs = counts?.waitingSinceMs;
+      const isFailing = jobs === undefined || jobs.retrying + (failed ?? 0) > 0;
       return {
         vhost: queue.vhost,
         name: queue.name,
         state: counts === undefined ? 'down' : counts.pausedSinceMs === undefined ? 'running' : 'paused',
-        ...(counts && {
-          waiting: counts.ready,
-          running: counts.unacked,
-          retrying,
-          scheduled: counts.resting - retrying,
+        ...(jobs && {
+          waiting: jobs.waiting,
+          running: jobs.running,
+          retrying: jobs.retrying,
+          scheduled: jobs.scheduled,
           workers: counts.consumers,
         }),
         ...(failed !== undefined && { failed }),

@@ -1,37 +1,57 @@
 /** Counts and lists the jobs of a job queue for applications. The jobs come from the queue, its dead-letter queue and its history. */
+
 import type { SessionAccess } from '../../broker/access/session-access.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
-import { type QueuedMessageRow, type QueuedState, queuedStateOf } from '../../broker/operators/queued-message.ts';
+import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import { type QueuedMessageRow, queuedStateOf } from '../../broker/operators/queued-message.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { type BrokerError, invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { JobCounts, ListedState } from '../../http-api/job-queues.ts';
+import {
+  isKindOfDelayed,
+  isUnfinished,
+  JOB_STATE_OF_MESSAGE,
+  type JobStateName,
+  jobStateNamed,
+  QUEUED_STATES,
+  type QueuedState,
+  type StateFilter,
+} from '../../http-api/job-states.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import { failureReasonIn, lastDeathReason } from '../../message/first-life.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { type BasicProperties, decodeProperties, trackedIdOf } from '../../message/properties.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
+import { countJobs, lengthOf } from './job-counts.ts';
 import type { KeptMessages } from './kept-messages.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { hasEnded, type QueueStatus } from './message-states.ts';
 import { BROWSED_BODY_BYTES_MAX, type Messages } from './messages.ts';
 import { bodyBytesOf, parseMessagePosition, positionText } from './queued-message.ts';
+import { STATE_NAMES, statesNamed } from './state-names.ts';
 import type { StateReads } from './state-reads.ts';
 
 /** The limits of one page of jobs. The page ends after `PAGE_JOBS_MAX` jobs, or as soon as its bodies add up to `PAGE_BYTES_MAX`. */
 const PAGE_JOBS_MAX = 100;
 const PAGE_BYTES_MAX = 1024 * 1024;
 
-const PLACES = ['unfinished', 'failed', 'done'] as const;
-type Place = (typeof PLACES)[number];
+/** Where jobs are: in the queue, in its dead-letter queue, or in its history. The names are part of a cursor. */
+const SOURCES = ['unfinished', 'failed', 'done'] as const;
+type Source = (typeof SOURCES)[number];
 
-const QUEUED = { waiting: 'ready', delayed: 'resting', running: 'unacked' } as const;
-const LISTED: Readonly<Record<QueuedState, ListedState>> = { ready: 'waiting', resting: 'delayed', unacked: 'running' };
+function sourceOf(state: JobStateName): Source {
+  if (isUnfinished(state) || isKindOfDelayed(state)) return 'unfinished';
+  return state === 'failed' ? state : 'done';
+}
+
+const queuedStateFor = (state: JobStateName): QueuedState | undefined =>
+  QUEUED_STATES.find(name => JOB_STATE_OF_MESSAGE[name] === state);
 
 export interface ListRequest {
-  readonly state: ListedState | undefined;
+  readonly state: StateFilter | undefined;
   readonly id: string | undefined;
   /** The cursor `next` of the previous page. It says whether unfinished, failed or done jobs come next, and from which position. */
   readonly after: string | undefined;
@@ -75,9 +95,10 @@ export class JobOverview {
     const [own, dead] = await Promise.all([markOf(queue), letters && markOf(letters)]);
     if (!own.ok) return own;
     if (dead?.ok === false) return dead;
-    const { ready: waiting, delayed, unacked: running, isPaused: paused } = own.value;
-    const { ready = 0, delayed: later = 0, unacked = 0 } = dead?.value ?? {};
-    return succeeded({ waiting, delayed, running, failed: ready + later + unacked, paused });
+    const countsIn = ({ ready, unacked, delayed }: QueueMark) => ({ ready, unacked, resting: delayed });
+    const jobs = countJobs(countsIn(own.value), dead ? lengthOf(countsIn(dead.value)) : 0);
+    const { waiting, delayed, running } = jobs;
+    return succeeded({ waiting, delayed, running, failed: jobs.failed, paused: own.value.isPaused });
   }
 
   /** Returns one page of jobs. All jobs of a page have the same source: the queue, its dead-letter queue, or its history. */
@@ -86,26 +107,27 @@ export class JobOverview {
     queue: QueueRecord,
     request: ListRequest,
   ): Promise<Result<{ readonly jobs: readonly JobRow[]; readonly next: string | undefined }>> {
-    const places = this.#placesOf(queue, request.state);
-    const names = places.map(place => (place === 'failed' ? failedQueueOf(queue.name) : queue.name));
+    const state = request.state && jobStateNamed(request.state);
+    const sources = this.#sourcesOf(queue, state);
+    const names = sources.map(source => (source === 'failed' ? failedQueueOf(queue.name) : queue.name));
     const refused = names.map(name => this.#refusalOf(access, queue.vhost, name)).find(error => error !== undefined);
     if (refused !== undefined) return failed(refused);
-    const [named, position = ''] = request.after?.split(':') ?? [places[0]];
-    const place = places.find(one => one === named);
-    if (place === undefined || (position !== '' && parseMessagePosition(position) === undefined))
+    const [named, position = ''] = request.after?.split(':') ?? [sources[0]];
+    const source = sources.find(one => one === named);
+    if (source === undefined || (position !== '' && parseMessagePosition(position) === undefined))
       return invalid(`after is '${request.after}', which is not a 'next' value`);
 
-    const found = await this.#find(access, queue, place, position, request);
+    const found = await this.#find(access, queue, source, position, state, request.id);
     if (!found.ok) return found;
-    const page = await this.#withWholeBodies(this.#queueOf(place, queue), found.value);
+    const page = await this.#withWholeBodies(this.#queueOf(source, queue), found.value);
     if (!page.ok) return page;
     const { rows, next } = page.value;
     const jobs: JobRow[] = [];
-    for (const job of await Promise.all(rows.map(row => this.#jobOf(access, queue, place, row)))) {
+    for (const job of await Promise.all(rows.map(row => this.#jobOf(access, queue, source, row)))) {
       if (!job.ok) return job;
       jobs.push(job.value);
     }
-    return succeeded({ jobs, next: next === undefined ? places[places.indexOf(place) + 1] : `${place}:${next}` });
+    return succeeded({ jobs, next: next === undefined ? sources[sources.indexOf(source) + 1] : `${source}:${next}` });
   }
 
   /**
@@ -117,41 +139,43 @@ export class JobOverview {
     return access.queue('read', name) ?? (queue && unfitForJobs(queue));
   }
 
-  #placesOf(queue: QueueRecord, state: ListedState | undefined): readonly Place[] {
-    if (state !== undefined) return [state === 'failed' || state === 'done' ? state : 'unfinished'];
-    return PLACES.filter(place => this.#queueOf(place, queue) !== undefined);
+  #sourcesOf(queue: QueueRecord, state: JobStateName | undefined): readonly Source[] {
+    if (state !== undefined) return [sourceOf(state)];
+    return SOURCES.filter(source => this.#queueOf(source, queue) !== undefined);
   }
 
-  #queueOf(place: Place, queue: QueueRecord): QueueRecord | undefined {
+  #queueOf(source: Source, queue: QueueRecord): QueueRecord | undefined {
     const { topology, settings } = this.#deps.gateway;
-    if (place === 'unfinished') return queue;
-    return place === 'done' ? settings.historyOf(queue) : topology.queue(queue.vhost, failedQueueOf(queue.name));
+    if (source === 'unfinished') return queue;
+    return source === 'done' ? settings.historyOf(queue) : topology.queue(queue.vhost, failedQueueOf(queue.name));
   }
 
   async #find(
     access: SessionAccess,
     queue: QueueRecord,
-    place: Place,
+    source: Source,
     position: string,
-    { state, id }: ListRequest,
+    state: JobStateName | undefined,
+    id: string | undefined,
   ): Promise<Result<Found>> {
     const where = id === undefined ? {} : { [JOB_ID]: id };
     const from = parseMessagePosition(position);
     const wanted = { count: PAGE_JOBS_MAX, bodyBytesMax: BROWSED_BODY_BYTES_MAX };
-    if (place === 'done') {
+    if (source === 'done') {
       const request = { vhost: queue.vhost, queue: queue.name, from: from?.position, ...wanted };
-      const page = await this.#deps.kept.find(request, { where, states: ['done'] });
+      const page = await this.#deps.kept.find(request, { where, states: statesNamed(state ?? 'done') });
       return page.ok ? succeeded({ rows: page.value.rows, next: page.value.next?.toString() }) : page;
     }
-    const source = this.#queueOf(place, queue);
-    if (source === undefined) return NONE;
+    const record = this.#queueOf(source, queue);
+    if (record === undefined) return NONE;
     // For an unfinished job with a given id, start reading at that job. The queue knows its position, so no scan is needed.
-    const fromId = place === 'unfinished' ? id : undefined;
+    const fromId = source === 'unfinished' ? id : undefined;
     const status = await this.#statusOf(access, queue, fromId);
     if (!status.ok) return status;
     if (fromId !== undefined && (status.value === undefined || hasEnded(status.value))) return NONE;
-    const queued = state && place === 'unfinished' ? QUEUED[state as keyof typeof QUEUED] : undefined;
-    const page = await this.#deps.messages.findIn(source, { from, fromId, state: queued, ...wanted }, { where });
+    const queued = state && source === 'unfinished' ? queuedStateFor(state) : undefined;
+    const search = { where, jobState: state && isKindOfDelayed(state) ? state : undefined };
+    const page = await this.#deps.messages.findIn(record, { from, fromId, state: queued, ...wanted }, search);
     if (!page.ok) return page;
     const { rows, next } = page.value;
     return succeeded({ rows, next: next && fromId === undefined ? positionText(next) : undefined });
@@ -177,21 +201,23 @@ export class JobOverview {
   async #jobOf(
     access: SessionAccess,
     queue: QueueRecord,
-    place: Place,
+    source: Source,
     row: QueuedMessageRow,
   ): Promise<Result<JobRow>> {
     const block = decodeMessageBlock(row.block);
     const [id, properties] = [trackedIdOf(block.properties), decodeProperties(block.properties) ?? {}];
     const job = { id, properties, body: row.block.length < row.length ? undefined : block.body };
-    if (place === 'done')
-      return succeeded({ ...job, state: 'done', attempts: row.status?.attempts ?? 1, reason: undefined });
+    if (source === 'done') {
+      const { state = 'done', attempts = 1 } = row.status ?? {};
+      return succeeded({ ...job, state: (STATE_NAMES[state] ?? state) as ListedState, attempts, reason: undefined });
+    }
     // Look up the job's status if the row cannot tell the number of attempts. `row.returns` also counts requeues without a failure, and
     // starts again from 0 in the dead-letter queue.
-    const known = await this.#statusOf(access, queue, place === 'failed' || row.returns > 0 ? id : undefined);
+    const known = await this.#statusOf(access, queue, source === 'failed' || row.returns > 0 ? id : undefined);
     if (!known.ok) return known;
     const status = known.value;
-    if (place === 'unfinished') {
-      const state = LISTED[queuedStateOf(row)];
+    if (source === 'unfinished') {
+      const state = JOB_STATE_OF_MESSAGE[queuedStateOf(row)];
       const attempts = status?.state === state ? status.attempts : row.returns + Number(state === 'running');
       return succeeded({ ...job, state, attempts, reason: row.failure?.reason || undefined });
     }

@@ -1,16 +1,18 @@
-import { MESSAGE_STATES, type MessageState } from '../../broker/operators/message-status.ts';
+import { MESSAGE_STATES } from '../../broker/operators/message-status.ts';
+import type { TrackedState } from '../../broker/operators/queued-jobs.ts';
 import type { StateCounts } from '../../broker/operators/queued-message.ts';
+import { isKindOfDelayed, type JobStateName } from '../../http-api/job-states.ts';
 
 /** Names of states for clients, if they differ from those in shards. */
-export const STATE_NAMES: { readonly [State in MessageState]?: string } = {
+export const STATE_NAMES: { readonly [State in TrackedState]?: JobStateName } = {
   rejected: 'failed',
   delivery_limit: 'failed',
   maxlen: 'dropped',
 };
 
 /** The states that have this name for clients. */
-export const statesNamed = (name: string): MessageState[] =>
-  MESSAGE_STATES.filter(state => state !== 'unknown' && (STATE_NAMES[state] ?? state) === name);
+export const statesNamed = (name: JobStateName): TrackedState[] =>
+  isKindOfDelayed(name) ? [name] : MESSAGE_STATES.filter(state => (STATE_NAMES[state] ?? state) === name);
 
 /** Adds up the states that have the same name for clients. */
 export function countsByName(counts: StateCounts): Record<string, number> {

@@ -2,12 +2,14 @@
  * Handles an application's request to retry jobs, by starting a bulk operation (a task). The task's id is derived from the request's id. So
  * a client that repeats the request finds the same task, and does not start a second one.
  */
+
 import type { SessionAccess } from '../../broker/access/session-access.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
+import { includesRetrying, type StateFilter } from '../../http-api/job-states.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import type { Redrives } from './redrives.ts';
@@ -19,7 +21,7 @@ const WAIT_MS = 2_000;
 export interface JobRetryRequest {
   readonly user: string;
   readonly requestId: string;
-  readonly state: 'failed' | 'delayed';
+  readonly state: StateFilter;
   readonly id: string | undefined;
 }
 
@@ -46,6 +48,8 @@ export class JobRetries {
     { user, requestId, state, id }: JobRetryRequest,
   ): Promise<Result<number | undefined>> {
     const { gateway, tasks, redrives } = this.#deps;
+    if (state !== 'failed' && !includesRetrying(state))
+      return invalid(`only failed jobs and those that wait for a retry can be retried, not those that are ${state}`);
     const queue = state === 'failed' ? failedQueueOf(name) : name;
     const refused = access.queue('read', queue) ?? access.store(name);
     if (refused !== undefined) return failed(refused);

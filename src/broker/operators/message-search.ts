@@ -1,5 +1,5 @@
 import type { Doubts } from '../../http-api/doubts.ts';
-import type { QueuedJobState } from '../../http-api/job-states.ts';
+import { includesRetrying, type StateFilter } from '../../http-api/job-states.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { queueId } from '../../lib/ids.ts';
 import { FAILURE_TRACE } from '../../message/death-headers.ts';
@@ -17,13 +17,12 @@ import { jobIdOf } from '../../message/job-id.ts';
 import { isChordPoll, jobNameOf } from '../../message/job-name.ts';
 import type { MessageView } from '../../message/message-block.ts';
 import { type BasicProperties, decodeProperties } from '../../message/properties.ts';
-import type { MessageState } from '../../queue/commands/message-status.ts';
 import { RouteCollector } from '../exchange-types/route-collector.ts';
 import { TopicTrie } from '../exchange-types/topic-trie.ts';
 import { valueToJson } from '../records/json-arguments.ts';
 import { queueDestination } from '../records/topology-records.ts';
 import type { FailureKind } from './failure-groups.ts';
-import { queuedJobState, type Standing } from './queued-jobs.ts';
+import { isInState, type Standing, type TrackedState } from './queued-jobs.ts';
 import type { StreamRange } from './stream-search.ts';
 import { textPart } from './text-part.ts';
 
@@ -55,7 +54,7 @@ export interface MessageSearch {
   /** The name that the message's job must have, as `jobNameOf` returns it. */
   readonly name?: string | undefined;
   /** The state that the message's job must be in. Only for searches in a queue, not in a queue's history. */
-  readonly jobState?: QueuedJobState | undefined;
+  readonly jobState?: StateFilter | undefined;
   /** A pattern of a topic exchange for the routing key, or for the one before the message was first dead-lettered. */
   readonly key?: string | undefined;
   /** The message was dead-lettered, or published, before this time. */
@@ -67,7 +66,7 @@ export interface MessageSearch {
   /** A part of the body, with the same case. */
   readonly text?: string | undefined;
   /**
-   * Matches dead letters by the queue in which they failed, or by their failure reason. If `jobState` is `retrying`, it matches the last
+   * Matches dead letters by the queue in which they failed, or by their failure reason. If `jobState` is `retrying` or `delayed`, it matches the last
    * failed attempt of a waiting retry instead.
    */
   readonly failure?: FailureCriteria | undefined;
@@ -77,7 +76,7 @@ export interface MessageSearch {
    */
   readonly notDone?: boolean | undefined;
   /** Messages in one of these states, like `notDone`. */
-  readonly states?: readonly MessageState[] | undefined;
+  readonly states?: readonly TrackedState[] | undefined;
   /** Messages that a worker with such a name has done, like `notDone`. `*` stands for any text. */
   readonly doneBy?: string | undefined;
   /**
@@ -91,7 +90,7 @@ export interface MessageSearch {
   /** Messages other than Celery's polls of chords. */
   readonly withoutPolls?: boolean | undefined;
   /** For a search in a history: leaves out the messages whose jobs are in one of these states. */
-  readonly withoutStates?: readonly MessageState[] | undefined;
+  readonly withoutStates?: readonly TrackedState[] | undefined;
   /** The shard time as of which `withoutStates` and the counts by state judge a job. A job that has ended later counts as running. */
   readonly statesAtMs?: number | undefined;
   /** Whether to leave out messages whose match is uncertain (see `Doubt`). Deletions set it. By default, such messages match. */
@@ -243,12 +242,13 @@ function partMatcher(search: MessageSearch, place: string): Matcher {
   });
   const isInText = text === undefined ? undefined : match === 'part' ? textPart(text).isInBody : isIn(text);
   const isLike = key === undefined ? undefined : keyPattern(key);
-  const hasFailed = failure && isOfKind(failure, jobState === 'retrying' ? lastAttemptIn(place) : deathIn(place));
+  const hasFailed =
+    failure && isOfKind(failure, jobState && includesRetrying(jobState) ? lastAttemptIn(place) : deathIn(place));
   const hasAge = (search.beforeMs ?? search.afterMs) !== undefined;
   return message => {
     const { routingKey, properties, body, standing = READY } = message;
     const { headers } = properties;
-    if (jobState !== undefined && queuedJobState(standing, properties, place) !== jobState) return false;
+    if (jobState !== undefined && !isInState(jobState, standing, properties, place)) return false;
     if (!wanted.every(isMet => isMet(message))) return false;
     if (name !== undefined && jobNameOf(properties, searchedBodyPart(body))?.name !== name) return false;
     if (search.withoutPolls && isChordPoll(properties)) return false;

@@ -1,9 +1,10 @@
-import type { QueuedJobState } from '../../http-api/job-states.ts';
+import { isKindOfDelayed, jobStateNamed, type QueuedJobState, type StateFilter } from '../../http-api/job-states.ts';
 import { ownTimeIn, QUEUE_DELAYS, validTime } from '../../message/delivery-time.ts';
-import { lastDeathOf } from '../../message/first-life.ts';
+import { lastDeathOf, lastDeathReason } from '../../message/first-life.ts';
 import { isCeleryTask } from '../../message/job-name.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { isPublishedRetry } from '../../message/published-retry.ts';
+import type { MessageState, MessageStatus } from '../../queue/commands/message-status.ts';
 import { namedTimeIn } from '../session/publishing/delivery-times.ts';
 
 /** The delivery state of a message in its queue. `QueuedMessageRow` describes the fields. */
@@ -14,16 +15,40 @@ export interface Standing {
   readonly failure?: { readonly reason: string } | undefined;
 }
 
-/** Returns the state of the job in a message. `place` is the name of the queue that has the message. */
+/** Returns the state of the job in a message. `queueName` is the name of the queue that has the message. */
 export function queuedJobState(
   { isReady, restsUntilMs, returns }: Standing,
   properties: BasicProperties,
-  place: string,
+  queueName: string,
 ): QueuedJobState {
-  if (isReady) return lastDeathOf(properties.headers, undefined, place) === undefined ? 'waiting' : 'failed';
+  if (isReady) return lastDeathOf(properties.headers, undefined, queueName) === undefined ? 'waiting' : 'failed';
   if (restsUntilMs === undefined) return 'running';
   return returns > 0 || isPublishedRetry(properties) ? 'retrying' : 'scheduled';
 }
+
+/** Whether the job in a message of the queue `queueName` is in this state. A job that has ended can be there only as a dead letter. */
+export function isInState(
+  name: StateFilter,
+  standing: Standing,
+  properties: BasicProperties,
+  queueName: string,
+): boolean {
+  if (name === 'ready') return standing.isReady;
+  const [wanted, state] = [jobStateNamed(name), queuedJobState(standing, properties, queueName)];
+  if (wanted === 'delayed') return isKindOfDelayed(state);
+  if (wanted !== 'expired' && wanted !== 'dropped') return state === wanted;
+  return state === 'failed' && lastDeathReason(properties.headers) === (wanted === 'dropped' ? 'maxlen' : wanted);
+}
+
+/** The state of a tracked job as its shard records it, or a kind of `delayed`. */
+export type TrackedState = MessageState | 'retrying' | 'scheduled';
+
+/** Whether a tracked job is in one of these states. */
+export const isAmongStates = (
+  states: readonly TrackedState[],
+  { state, attempts }: Pick<MessageStatus, 'state' | 'attempts'>,
+): boolean =>
+  states.includes(state) || (state === 'delayed' && states.includes(attempts > 0 ? 'retrying' : 'scheduled'));
 
 /**
  * Whether a delayed job waits for a time that its message sets, such as Celery's `eta`, and not for its queue's retry delay.

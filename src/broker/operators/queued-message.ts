@@ -1,4 +1,5 @@
 import type { Doubts } from '../../http-api/doubts.ts';
+import type { QueuedState } from '../../http-api/job-states.ts';
 import type { MessageState, MessageStatus, SavedProgress } from '../../queue/commands/message-status.ts';
 import type { PastAttempt } from '../../queue/rules/failing/failures.ts';
 import type { QueuePosition } from '../../queue/views/browse.ts';
@@ -44,8 +45,6 @@ export interface QueuedMessageRow extends QueuePosition {
   /** The requested part of the message block: see `message/message-block.ts`. */
   readonly block: Uint8Array;
 }
-
-export type QueuedState = 'ready' | 'unacked' | 'resting';
 
 export const queuedStateOf = ({ isReady, restsUntilMs }: QueuedMessageRow): QueuedState =>
   isReady ? 'ready' : restsUntilMs === undefined ? 'unacked' : 'resting';

@@ -1,4 +1,3 @@
-import { QUEUED_JOB_STATES } from '../../http-api/job-states.ts';
 import { AdminError } from './admin-error.ts';
 import { type Given, REPEATED, splitOnce } from './arguments.ts';
 import { durationMs, type Reader } from './duration.ts';
@@ -34,7 +33,7 @@ export const SEARCH_FLAGS: Flags = [
   {
     name: 'state',
     value: 'STATE',
-    help: `of jobs in this state: ${QUEUED_JOB_STATES.join(', ')}`,
+    help: 'of jobs in this state, such as waiting, running, delayed (retrying or scheduled) or failed',
     field: 'job_state',
     read: asText,
   },

@@ -6,7 +6,7 @@ import type { QueuedMessageRow } from '../../../src/broker/operators/queued-mess
 import type { Result } from '../../../src/broker/port/broker.ts';
 import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
-import { QUEUED_JOB_STATES, type QueuedJobState } from '../../../src/http-api/job-states.ts';
+import { type QueuedJobState, STATE_FILTERS } from '../../../src/http-api/job-states.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -136,7 +136,7 @@ class Case {
       ...this.#filter(),
       whereAny: this.#maybe(0.2, () => ({ group: ['1', '2', '3'] })),
       also: this.#maybe(0.2, () => [{ text: pick(random, ['d', '2']) }]),
-      jobState: kind === 'retry' ? undefined : this.#maybe(0.3, () => pick(random, QUEUED_JOB_STATES)),
+      jobState: kind === 'retry' ? undefined : this.#maybe(0.4, () => pick(random, STATE_FILTERS)),
     };
     const positions = this.#maybe(0.2, () => Array.from({ length: 6 }, () => `${random.integer(0, before.length)}`));
     const to = kind === 'move' ? 'target' : kind === 'redrive' ? this.#maybe(0.3, () => 'target') : undefined;

@@ -6,6 +6,7 @@ import type { SessionAccess } from '../../../broker/access/session-access.ts';
 import { type QueuedMessageRow, queuedStateOf } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { doubtCount } from '../../../http-api/doubts.ts';
+import { isQueuedState } from '../../../http-api/job-states.ts';
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { lastDeathOf } from '../../../message/first-life.ts';
 import { jobNameOf, NAME_WITHIN_BYTES } from '../../../message/job-name.ts';
@@ -16,9 +17,9 @@ import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, type HttpResponse, ok } from '../requests/endpoint.ts';
-import { condition, fields, flag, oneOf, optional, text, usually, whole } from '../requests/fields.ts';
+import { condition, fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
 import { badRequest, notAuthorised, notFound, type Refusal, refusalOf } from '../requests/refusal.ts';
-import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
+import { SEARCH_FIELDS, searchOrder, stateFilter } from '../requests/search-fields.ts';
 import { deathJson, payloadJson, progressJson, propertiesJson } from '../rows/message-row.ts';
 import { stateJson } from '../rows/message-state.ts';
 import { findQueue } from './queues.ts';
@@ -96,10 +97,11 @@ const find = action(
   'user',
   async call => {
     const { vhost, name: queue } = shownQueue(call);
-    const { after, from_id: fromId, state, count, truncate } = call.body;
+    const { after, from_id: fromId, state: named, count, truncate } = call.body;
+    const [state, jobState] = named === undefined || isQueuedState(named) ? [named] : [undefined, named];
     const from = cursorIn(after, parseMessagePosition);
     const request = { vhost, queue, from, fromId, state, count, bodyBytesMax: bytesToRead(truncate) };
-    const order = { ...searchOrder(call.body), isCertain: call.body.certain };
+    const order = { ...searchOrder(call.body), isCertain: call.body.certain, also: jobState && [{ jobState }] };
     const page = orRefuse(await call.management.messages.find(request, order));
     const { rows, free, held, looked, doubts, next } = page;
     const messages = rows.map(row => messageJson(row, truncate));
@@ -118,7 +120,7 @@ const find = action(
     from_id: optional(text),
     certain: optional(flag),
     with_states: optional(flag),
-    state: optional(oneOf('ready', 'unacked', 'resting')),
+    state: optional(stateFilter),
     count: usually(SHOWN_COUNT, whole(0)),
     truncate: usually(SHOWN_BYTES, whole(0)),
   }),

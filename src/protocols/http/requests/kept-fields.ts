@@ -1,11 +1,12 @@
 import type { KeptOrder } from '../../../admin/messages/kept-messages.ts';
 import { parseOffsets } from '../../../admin/messages/queued-message.ts';
 import { statesNamed } from '../../../admin/messages/state-names.ts';
-import type { MessageState } from '../../../broker/operators/message-status.ts';
+import type { TrackedState } from '../../../broker/operators/queued-jobs.ts';
 import type { StreamRange } from '../../../broker/operators/stream-search.ts';
+import { jobStateNamed } from '../../../http-api/job-states.ts';
 import { type Field, type FieldValues, flag, number, optional, text, texts } from './fields.ts';
 import { badRequest } from './refusal.ts';
-import { headerOrder, SEARCH_FIELDS } from './search-fields.ts';
+import { headerOrder, SEARCH_FIELDS, stateFilter } from './search-fields.ts';
 
 const offsets: Field<readonly StreamRange[]> = (value, name) => {
   const ranges = Array.isArray(value) ? value.map(one => parseOffsets(String(one))) : [undefined];
@@ -13,11 +14,8 @@ const offsets: Field<readonly StreamRange[]> = (value, name) => {
   throw badRequest(`${name} must be a list of offsets: 17, '17-20' or '17-'`);
 };
 
-const states: Field<readonly MessageState[]> = (value, name) => {
-  const found = texts(value, name).map(statesNamed);
-  if (found.every(some => some.length > 0)) return found.flat();
-  throw badRequest(`${name} must be states of messages, such as done or failed`);
-};
+const states: Field<readonly TrackedState[]> = (value, name) =>
+  texts(value, name).flatMap(one => statesNamed(jobStateNamed(stateFilter(one, name))));
 
 /** Conditions for the messages of a stream or a history. */
 export const KEPT_FIELDS = {

@@ -1,6 +1,6 @@
 import { parseInstant } from '../../../admin/messages/instant.ts';
 import type { SearchOrder } from '../../../admin/messages/search-order.ts';
-import { QUEUED_JOB_STATES } from '../../../http-api/job-states.ts';
+import { STATE_FILTERS } from '../../../http-api/job-states.ts';
 import { exactObject, type Field, type FieldValues, flag, number, oneOf, optional, text, usually } from './fields.ts';
 import { badRequest } from './refusal.ts';
 
@@ -44,6 +44,8 @@ const seconds: Field<number> = (value, name) => {
   return found;
 };
 
+export const stateFilter = oneOf(...STATE_FILTERS);
+
 /** Conditions for the messages of a queue. */
 export const SEARCH_FIELDS = {
   where: usually({}, headers),
@@ -59,7 +61,7 @@ export const SEARCH_FIELDS = {
   failed_in: optional(text),
   exact: optional(flag),
   name: optional(text),
-  job_state: optional(oneOf(...QUEUED_JOB_STATES)),
+  job_state: optional(stateFilter),
 } as const;
 
 type Sought = FieldValues<typeof SEARCH_FIELDS>;

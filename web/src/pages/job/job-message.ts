@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { isUnfinished } from '../../../../src/http-api/job-states.ts';
 import type { JobState } from '../../../../src/http-api/jobs.ts';
 import type { FoundMessage, Message } from '../../../../src/http-api/messages.ts';
 import type { WorkQueue } from '../../../../src/http-api/work-queues.ts';
@@ -7,7 +8,6 @@ import { NO_ID } from './address.ts';
 
 /** The maximum number of requests when one queue or history is searched for a job. Each request scans a few thousand messages. */
 const PAGES_MAX = 40;
-const LIVING = ['waiting', 'delayed', 'running'];
 
 type Stage = 'queue' | 'failed' | 'past';
 
@@ -28,7 +28,7 @@ export interface JobMessage {
 
 /** Returns where to search for a job's message, in order: `failed` is the dead-letter queue, and `past` is the queue's history. */
 function stagesOf({ work, status }: SoughtJob): readonly Stage[] {
-  if (status !== undefined && LIVING.includes(status.state)) return ['queue'];
+  if (status !== undefined && isUnfinished(status.state)) return ['queue'];
   const mayBeDead = work.dead_letter_queue !== undefined && (status === undefined || status.sent_to !== undefined);
   const stages = [mayBeDead && 'failed', !work.tracked && 'queue', work.has_history && 'past'] as const;
   return stages.filter(stage => stage !== false);

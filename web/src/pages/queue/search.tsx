@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { JOB_STATES } from '../../../../src/http-api/job-states.ts';
 import { localTime, TIME_ZONE } from '../../lib/format.ts';
 import { refine, useRoute } from '../../lib/route.ts';
 import { ChoiceField, TextField, Tick } from '../../parts/fields.tsx';
@@ -104,7 +105,7 @@ export const DeathFields = (draft: Draft) => (
   </>
 );
 
-const STATES = ['', 'done', 'failed', 'running', 'waiting', 'delayed', 'cancelled', 'expired', 'dropped', 'purged'];
+const STATES = ['', ...JOB_STATES];
 
 /** The present state of past messages. */
 export const StateField = ({ typed, type }: Draft) => (

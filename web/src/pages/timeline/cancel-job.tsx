@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { isUnfinished } from '../../../../src/http-api/job-states.ts';
 import type { JobState } from '../../../../src/http-api/jobs.ts';
 import { useAccess } from '../../lib/access.ts';
 import { api, at } from '../../lib/api.ts';
@@ -17,7 +18,7 @@ interface CancelProps {
 
 /** Whether a worker can still get the job, at least after a redrive. */
 const mayRun = ({ state, cancelled, sent_to: target }: JobState): boolean =>
-  !cancelled && state !== 'cancelled' && (target !== undefined || ['waiting', 'delayed', 'running'].includes(state));
+  !cancelled && state !== 'cancelled' && (target !== undefined || isUnfinished(state));
 
 /**
  * One button for each queue, because jobs of different queues can have the same id. A user sees a state only with the permission to read

@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { isUnfinished } from '../../../../src/http-api/job-states.ts';
 import type { WorkflowStep, WorkflowSteps } from '../../../../src/http-api/jobs.ts';
 import type { FoundMessage } from '../../../../src/http-api/messages.ts';
 import { useAccess } from '../../lib/access.ts';
@@ -21,7 +22,7 @@ const DEPTH_MAX = 12;
 function kindOf({ state }: WorkflowStep): 'done' | 'waits' | 'failed' | undefined {
   if (state === undefined) return undefined;
   if (state === 'done' || state === 'delivered') return 'done';
-  return ['waiting', 'delayed', 'running'].includes(state) ? 'waits' : 'failed';
+  return isUnfinished(state) ? 'waits' : 'failed';
 }
 
 const MARKS = { done: '', waits: 'warning', failed: 'bad' };
