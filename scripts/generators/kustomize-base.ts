@@ -51,7 +51,7 @@ function backupFile(): string {
   const text = textOf(objects)
     .replaceAll('warren-backup', 'backup')
     .replace('warren-tls }', 'warren-tls, optional: true }')
-    .replace('"warren ${', `"${WITHOUT_CERTIFICATE}; warren \${`);
+    .replace(/^( +)warren \$COMMAND/m, (line, indent) => `${indent}${WITHOUT_CERTIFICATE}\n${line}`);
   return [
     '# kubectl apply -f deploy/k8s/backup.yaml writes a backup every night, and keeps one for each day of the week. Set the name of your image first.',
     `# Generated from ${CHART} by node scripts/generators/make-manifests.ts.`,

@@ -349,6 +349,12 @@ function* secondMonth(): Generator<Criterion> {
     'Argo CD and Flux keep each object that holds data',
     holders.length === 5 && holders.every(one => marks.every(mark => one.includes(mark))),
   );
+  const withVariables = [...overlays, ...backup, ...chartWith({ ...VALUES.production, backup: { enabled: true } })]
+    .filter(one => JSON.stringify(one).includes('${'))
+    .filter(
+      ({ metadata }) => !JSON.stringify(metadata).includes('"kustomize.toolkit.fluxcd.io/substitute":"disabled"'),
+    );
+  yield without("Flux's variables change no object", ...withVariables.map(({ kind }) => kind));
 
   const getPassword = (given: object): string =>
     chartWith({ backup: { enabled: true }, ...given })

@@ -11,7 +11,7 @@ import { WrongInput } from '../../node/config/text-input.ts';
 import { readStoppedCluster, type StoppedCluster } from '../../node/store/stopped-cluster.ts';
 import { readDeadLetters, readMessages } from '../../protocols/grpc/admin/backup-calls.ts';
 import { writeBackup } from '../lib/backup-file.ts';
-import { type Place, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
+import { checkReplaceable, type Place, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
 import { complain, EXIT_OK, EXIT_PARTLY } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
 
@@ -24,6 +24,7 @@ export async function backUpDirectory(path: string, from: Parameters<typeof read
     writeBackup(path, async add => {
       show('reading the data directory');
       const done = await readStoppedCluster(from, async cluster => {
+        await checkReplaceable(path, cluster.clusterId);
         const messages = await saveAll(sourceOf(cluster), add, show);
         return { atMs: cluster.atMs, messages, gaps: [...gapsIn(cluster)] };
       });

@@ -14,7 +14,8 @@ import { WrongInput } from '../../node/config/text-input.ts';
 export const BACKUP_FORMAT = 2;
 /** Format 1 has no dead letters. */
 const FORMATS = [1, BACKUP_FORMAT];
-const firstLineOf = (format: number): Buffer => Buffer.from(`Warren backup ${format}\n`);
+const TITLE = Buffer.from('Warren backup ');
+const firstLineOf = (format: number): Buffer => Buffer.from(`${TITLE}${format}\n`);
 const FIRST_LINE = firstLineOf(BACKUP_FORMAT);
 const HEAD_BYTES = 9;
 /** The pieces of a large message are in separate records. */
@@ -146,6 +147,8 @@ export interface OpenBackup {
   readonly name: string;
   readonly path: string;
   readonly size: number;
+  /** Whether the file begins like a backup, in any format. */
+  isBackup(): Promise<boolean>;
   /** Throws `WrongInput` if the backup is damaged or truncated. */
   records(): AsyncGenerator<BackupRecord>;
 }
@@ -159,6 +162,7 @@ export async function withBackup<Result>(path: string, work: (backup: OpenBackup
     name,
     path: isFile ? resolve(path) : name,
     size: (await file.stat()).size,
+    isBackup: async () => TITLE.equals(await read(file, 0, TITLE.length)),
     records: () => recordsIn(file, name),
   });
 }

@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs';
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import { timeText } from '../../broker/operators/problem.ts';
 import { CLUSTER_NAME } from '../../broker/policies/cluster-name.ts';
@@ -9,7 +10,8 @@ import {
 import { SystemClock } from '../../lib/clock.ts';
 import { parseLongJson } from '../../lib/exact-json.ts';
 import { printable } from '../../lib/printable.ts';
-import { type AddRecord, isStream, type OpenBackup } from './backup-file.ts';
+import { WrongInput } from '../../node/config/text-input.ts';
+import { type AddRecord, isStream, type OpenBackup, withBackup } from './backup-file.ts';
 import { complain, inform, printLines } from './command.ts';
 import { type ShowProgress, withProgress } from './progress-line.ts';
 
@@ -33,6 +35,29 @@ export interface Source {
   definitions(): AsyncIterable<{ readonly json: Uint8Array }> | Iterable<{ readonly json: Uint8Array }>;
   read(request: PlaceRequest): AsyncIterable<PageOfPlace>;
   deadLettersAndJobStates(): AsyncIterable<MessageInitShape<typeof StoreMessagesRequestSchema>>;
+}
+
+/** Throws if the file is a backup of another cluster. After a disaster, the empty cluster must not replace the file that restores it. */
+export async function checkReplaceable(path: string, clusterId: string): Promise<void> {
+  if (isStream(path) || statSync(path, { throwIfNoEntry: false })?.isFile() !== true) return;
+  const found = await withBackup(path, clusterOf);
+  if (found === undefined || found === clusterId) return;
+  const cluster = found === '' ? 'an unknown cluster' : `another cluster (${found})`;
+  throw new WrongInput(
+    printable(`${path} is a backup of ${cluster}, and is not replaced: move or delete it, or name another file`),
+  );
+}
+
+/** The id of the cluster, which is empty if the backup does not tell it. Undefined: the file is no backup. */
+async function clusterOf(backup: OpenBackup): Promise<string | undefined> {
+  if (!(await backup.isBackup())) return undefined;
+  try {
+    for await (const { kind, bytes } of backup.records())
+      if (kind === 'messages') return fromBinary(StoreMessagesRequestSchema, bytes).origin?.clusterId ?? '';
+  } catch (error) {
+    if (!(error instanceof WrongInput)) throw error;
+  }
+  return '';
 }
 
 export const countText = (messages: number): string => `${messages} ${messages === 1 ? 'message' : 'messages'}`;

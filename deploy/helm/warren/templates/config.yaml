@@ -10,6 +10,8 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "warren.metadata" (list . "-scripts") | nindent 2 }}
+  # Flux would take the template strings of the scripts for its variables.
+  annotations: { kustomize.toolkit.fluxcd.io/substitute: disabled }
 data:
   {{- (.Files.Glob "files/{create-secret,read-zone}.mjs").AsConfig | nindent 2 }}
 {{- with .Values.definitions }}

@@ -95,6 +95,8 @@ metadata:
     helm.sh/hook: pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
     helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
+    # Flux would take the template strings of the script for its variables.
+    kustomize.toolkit.fluxcd.io/substitute: disabled
 spec:
   backoffLimit: 0
   # A pod that cannot start, for example without its image, must not hold the upgrade for ever.
