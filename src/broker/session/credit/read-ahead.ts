@@ -24,6 +24,7 @@
  */
 
 import { Arena } from '../../../lib/arena.ts';
+import { pause } from '../../../lib/clock.ts';
 import type { QueueId } from '../../../lib/ids.ts';
 import { consumerPriority } from '../../arguments/consumer-arguments.ts';
 import type { ClusterGateway, HomeDelivery } from '../../gateway/gateway.ts';
@@ -44,6 +45,9 @@ const FAST_LEAST = 4;
 const CHECKS = 3;
 /** After a request to give a queue's messages back, none are parked for this time, so that the purge that follows misses none. */
 const BARRED_MS = 2_000;
+/** A purge asks the nodes for this time, which outlasts a failover, and with this pause. Then it is refused. */
+const ASKING_MS = 30_000;
+const ASKING_PAUSE_MS = 100;
 
 export function mayReadAhead(
   queue: QueueRecord,
@@ -110,6 +114,32 @@ export class ParkedDeliveries {
   async giveBackEverywhere(queue: QueueId): Promise<boolean> {
     const [, isBack] = await Promise.all([this.giveBack(queue), this.deps.giveBackElsewhere(queue)]);
     return isBack;
+  }
+
+  /**
+   * Runs `purge` when all nodes have given back the messages of these queues, and keeps them from parking others until it has ended. During
+   * a failover, both take as long as the election. Undefined: a node has not answered, and `purge` has not run.
+   */
+  async whileNoneParked<Purged>(queues: readonly QueueId[], purge: () => Promise<Purged>): Promise<Purged | undefined> {
+    const { deps } = this;
+    const areBack = async () => (await Promise.all(queues.map(queue => this.giveBackEverywhere(queue)))).every(Boolean);
+    let hasEnded = false;
+    const barAgain = (): void => {
+      if (hasEnded) return;
+      void areBack();
+      deps.after(BARRED_MS / 2, barAgain);
+    };
+    deps.after(BARRED_MS / 2, barAgain);
+    try {
+      const deadlineMs = deps.monotonicMs() + ASKING_MS;
+      while (!(await areBack())) {
+        if (deps.monotonicMs() >= deadlineMs) return undefined;
+        await pause(deps, ASKING_PAUSE_MS);
+      }
+      return await purge();
+    } finally {
+      hasEnded = true;
+    }
   }
 
   /** Registers a return to a queue. The returned function must be called when the queue has the messages. */

@@ -61,6 +61,15 @@ export interface SessionTopologyDependencies {
   readonly queueDeclared?: (queue: QueueRecord) => void;
 }
 
+const NODE_IS_SILENT: BrokerError = {
+  code: 'unavailable',
+  text: 'a node did not answer whether it holds messages of the queue for its clients',
+};
+
+/** The partitions whose messages can be parked on nodes. */
+const partitionsReadAhead = ({ id, home, siblings = [] }: QueueRecord): QueueId[] =>
+  home.kind === 'shard' ? [id, ...siblings.map(partition => partition.id)] : [];
+
 /** The part of a session that declares, binds, empties and deletes. */
 export class SessionTopology {
   readonly #options: SessionTopologyOptions;
@@ -154,12 +163,7 @@ export class SessionTopology {
     const refusal =
       checkNoHistory(queue.vhost, queue.name) ?? (request.ifEmpty && checkOnePartition(queue, 'if-empty'));
     if (refusal) return failed(refusal);
-    if (request.ifEmpty && !(await this.#readyAgain(queue))) {
-      return failed({
-        code: 'unavailable',
-        text: 'a node did not answer whether it holds messages of the queue for its clients',
-      });
-    }
+    if (request.ifEmpty && !(await this.#readyAgain(queue))) return failed(NODE_IS_SILENT);
     // The queue may have got partitions meanwhile, and only the first one would be checked.
     const divided = request.ifEmpty && checkOnePartition(this.queues.current(queue), 'if-empty');
     if (divided) return failed(divided);
@@ -192,8 +196,15 @@ export class SessionTopology {
     if (!found.ok) return found;
     const refusal = checkNotStream(found.value, 'queue.purge');
     if (refusal) return failed(refusal);
-    await this.#readyAgain(found.value);
-    const outcome = await (bound ? this.queues.purgeEarlier(found.value, bound) : this.queues.purge(found.value));
+    const purge = async () => ({
+      outcome: await (bound ? this.queues.purgeEarlier(found.value, bound) : this.queues.purge(found.value)),
+    });
+    const partitions = partitionsReadAhead(found.value);
+    const purged = await (partitions.length === 0
+      ? purge()
+      : this.#options.node.parked.whileNoneParked(partitions, purge));
+    if (purged === undefined) return failed(NODE_IS_SILENT);
+    const { outcome } = purged;
     if (outcome?.kind !== 'purged') return this.queues.gone(found.value, outcome);
     this.#options.by?.did({ event: 'queue.purged', ...nameOf(found.value), messages: outcome.messages });
     return { ok: true, value: { messageCount: outcome.messages } };
@@ -211,12 +222,8 @@ export class SessionTopology {
   }
 
   /** Messages that wait on nodes for their clients are ready for users, so they must be returned first. */
-  async #readyAgain({ id, home, siblings = [] }: QueueRecord): Promise<boolean> {
-    if (home.kind !== 'shard') return true;
-    const { parked } = this.#options.node;
-    const areBack = [id, ...siblings.map(partition => partition.id)].map(partition =>
-      parked.giveBackEverywhere(partition),
-    );
+  async #readyAgain(queue: QueueRecord): Promise<boolean> {
+    const areBack = partitionsReadAhead(queue).map(id => this.#options.node.parked.giveBackEverywhere(id));
     return (await Promise.all(areBack)).every(Boolean);
   }
 

@@ -171,11 +171,37 @@ describe('a client that acknowledges fast', () => {
     expect(isBack).toHaveBeenCalled();
   });
 
-  it('may have some with a node that does not answer: the queue is purged, but not deleted for being empty', async () => {
+  it('may have some with a node that answers only after a failover: the purge waits, and no more are parked', async () => {
+    const limits = { isNodeSilent: true };
+    begin(limits);
+    client = await Client.connect();
+    await fill(3_000);
+    await client.consume('q', 1, { window: PREFETCH });
+    await work(60, 1);
+    expect(parked()).toBeGreaterThan(0);
+    const ended = vi.fn();
+    const purged = (await Client.connect()).session.purgeQueue('q').finally(ended);
+    await client.flush();
+    await work(1_200, 1);
+    expect(ended).not.toHaveBeenCalled();
+    expect(parked()).toBe(0);
+    limits.isNodeSilent = false;
+    clock.advance(100);
+    expect(await gateway.answer(purged)).toEqual({ ok: true, value: { messageCount: 3_000 - client.taken.length } });
+    expect(parked()).toBe(0);
+  });
+
+  it('may have some with a node that never answers: the queue is neither purged, nor deleted for being empty', async () => {
     begin({ isNodeSilent: true });
     client = await Client.connect();
     await fill(1);
-    expect(await gateway.answer(client.session.purgeQueue('q'))).toEqual({ ok: true, value: { messageCount: 1 } });
+    const purged = client.session.purgeQueue('q');
+    for (let seconds = 0; seconds <= 30; seconds++) {
+      await gateway.settle();
+      clock.advance(1_000);
+    }
+    expect(await gateway.answer(purged)).toMatchObject({ error: { code: 'unavailable' } });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 1 });
     const deleted = await gateway.answer(client.session.deleteQueue({ name: 'q', ifUnused: false, ifEmpty: true }));
     expect(deleted).toMatchObject({ error: { code: 'unavailable' } });
   });
