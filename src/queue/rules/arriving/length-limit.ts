@@ -1,19 +1,13 @@
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
-import { CREDIT_SEARCH_MAX, FOLLOW_MESSAGES_MAX } from '../../commands/limits.ts';
+import { FOLLOW_MESSAGES_MAX } from '../../commands/limits.ts';
 import type { LengthLimit } from '../../commands/queue-config.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { earlierNextToDrop } from '../earlier/earlier-length-limit.ts';
 import { giveUpReady, lacksRoomForDeadLetters } from '../leaving/give-up.ts';
 import { wake, wakeFirst } from '../waiting/delayed-messages.ts';
-
-/** The waiting and delayed messages that count towards the length limit. `drop-head` ignores deferred ones. */
-const countedMessages = ({ messages: { waiting, delayed, deferred } }: QueueState, { overflow }: LengthLimit): number =>
-  waiting + delayed - (overflow === 'drop-head' ? deferred : 0);
-
-const countedBytes = ({ messages }: QueueState, { overflow }: LengthLimit): number =>
-  messages.readyBytes + messages.delayedBytes - (overflow === 'drop-head' ? messages.deferredBytes : 0);
+import { countedBytes, countedMessages } from './surplus.ts';
 
 /** Whether the queue exceeds the length limit when these further messages are added. */
 export function exceedsLimit(queue: QueueState, limit: LengthLimit, messages: number, bytes: number): boolean {
@@ -48,42 +42,6 @@ export function dropSurplus(state: ShardState, queue: QueueState): boolean {
     if (!giveUpReady(state, queue, position, 'maxlen')) state.counters.discarded++;
   }
   return true;
-}
-
-/** Called when the queue has stored a message that must not make another one leave. If it is above the limit now, it may stay there. */
-export function allowSurplus(state: ShardState, queue: QueueState): void {
-  if (queue.config.length?.overflow !== 'drop-head') return;
-  const { messages, bytes } = aboveLimit(queue, queue.config.length);
-  if (messages + bytes > 0) Object.assign(state.totalsOf(queue), { surplus: messages, surplusBytes: bytes });
-}
-
-/** Called when a queue with a shared limit has stored a message. The permit comes later, so it keeps one for each consumer with room. */
-export function keepForPermit(state: ShardState, queue: QueueState): void {
-  const { config, consumers } = queue;
-  if (config.length === undefined || queue.isStream || state.version < VERSIONS.v71) return;
-  let [free, seen] = [0, 0];
-  for (const { room } of consumers?.values() ?? []) {
-    if (++seen > CREDIT_SEARCH_MAX) break;
-    if (room > 0) free++;
-  }
-  if (countedMessages(queue, config.length) <= free) allowSurplus(state, queue);
-}
-
-/** Called before a message is added. Others have left since the last one, so fewer are above the limit. */
-export function shrinkSurplus(queue: QueueState): void {
-  const { totals, config } = queue;
-  if (totals === undefined || totals.surplus + totals.surplusBytes === 0) return;
-  const { messages, bytes } = aboveLimit(queue, config.length!);
-  totals.surplus = Math.min(totals.surplus, messages);
-  totals.surplusBytes = Math.min(totals.surplusBytes, bytes);
-}
-
-function aboveLimit(queue: QueueState, limit: LengthLimit) {
-  const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = limit;
-  return {
-    messages: Math.max(0, countedMessages(queue, limit) - maxMessages),
-    bytes: Math.max(0, countedBytes(queue, limit) - maxBytes),
-  };
 }
 
 /** The oldest message of the lowest priority, whatever it waits for. Delayed messages come last. */

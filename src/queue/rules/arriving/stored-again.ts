@@ -4,7 +4,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 import { arrivalMs } from '../remembering/history-copies.ts';
-import { allowSurplus } from './length-limit.ts';
+import { allowSurplus } from './surplus.ts';
 
 /** Continues the past of the arriving message, which an operator, a task or a backup has stored again at `position`. */
 export function continuePast(state: ShardState, queue: QueueState, position: number): void {

@@ -1,4 +1,5 @@
 import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import { CREDIT_WAIT_MS } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
 import { ArrivingMessage } from '../../pages/arriving-message.ts';
@@ -6,6 +7,7 @@ import { NO_GROUP, ReferenceState, WAS_DEFERRED } from '../../pages/chunk-storag
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import { allowSurplus } from '../arriving/surplus.ts';
 import { dropPurgedAtTail } from '../leaving/drop-reference.ts';
 import { scheduleExpiry } from '../leaving/expiry-tracking.ts';
 import { noteCopy } from '../remembering/history-copies.ts';
@@ -19,6 +21,7 @@ import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
  * - When it is due, it becomes a delayed message whose delay is over.
  * - Groups and `drop-head` go by positions, so a message that these concern then gets a new position at the end of the queue. Other messages
  *   keep theirs, and do not wait for a backlog.
+ * - A retry that a worker has published is work that the queue has accepted before, so it pushes no other message out.
  * - The old shard of a queue that has moved has no new positions (R33). So a queue with groups leaves no deferred message there.
  */
 
@@ -52,8 +55,10 @@ export function endDeferral(state: ShardState, queue: QueueState): void {
   const isOver = (times?.[slot] ?? NEVER) <= state.timeMs;
   // A message that waits for an earlier one with its id keeps its position.
   const mayBeDropped = queue.config.length?.overflow === 'drop-head' && !queue.queuedIds?.isFollower(position);
+  const isRetry = chunk.storage!.isRetry(slot);
   if ((messageGroup === undefined && !mayBeDropped) || isOver || queue.isSealed) messages.countAside(chunk, slot);
   else moveToEnd(state, queue, chunk, slot, messageGroup);
+  if (isRetry && state.version >= VERSIONS.v2_0_0) allowSurplus(state, queue);
 }
 
 /** Moves a delayed message, which the queue does not count, to the end of the queue and of its group. */

@@ -71,6 +71,17 @@ it('delivers a retry that a worker has published, but no job for later', () => {
   checkInvariants(driver.machine);
 });
 
+it('pushes no job out of a full queue with drop-head', () => {
+  const driver = new ShardDriver();
+  const retries = ['r', 's', 't'].map(body => deferred(body, { isDelayedRetry: true }));
+  driver.run(ALICE, declare(QUEUE, { length: { maxMessages: 2, overflow: 'drop-head' } }), ...retries);
+  driver.run(ALICE, enqueue('a'), enqueue('b'));
+  expect(outcomes(driver.run(ALICE, retryNow(0, 0, 1, 2)))).toEqual([{ kind: 'retried', messages: 3 }]);
+  driver.restore();
+  checkInvariants(driver.machine);
+  expect(driver.bodies(driver.run(ALICE, consume(1)))).toEqual(['a', 'b', 'r', 's', 't']);
+});
+
 it('still knows a published retry when the circuit has closed after an outage', () => {
   const driver = new ShardDriver();
   const retry = deferred('retry', { stage: { ...CONTINUED, retry: 1 }, isDelayedRetry: true });
