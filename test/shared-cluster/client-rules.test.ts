@@ -118,6 +118,7 @@ it.each<[string, () => unknown]>([
   ['addresses', () => connect([address(), ''])],
   ['deliveryLimit', () => warren.queue('none', { deliveryLimit: Number.NaN })],
   ['maxBytes', () => warren.queue('none', { maxBytes: Number.POSITIVE_INFINITY })],
+  ['maxMessages', () => warren.queue('none', { maxMessages: 10 })],
   ['arguments', () => queue.bind('amq.direct', 'none', '' as never)],
   ['headers', () => queue.publish('job', { headers: false as never })],
   ['consumerTimeoutMs', () => queue.consume({ consumerTimeoutMs: Number.POSITIVE_INFINITY })],

@@ -344,7 +344,7 @@ describe.concurrent('a worker', () => {
     await expect.poll(() => listed(jobs)).toMatchObject([{ data: 2, state: 'failed' }]);
     expect([await jobs.failed.count(), noticesOf('letters.failed')]).toEqual([
       { messages: 0, consumers: 1 },
-      [expect.stringContaining('has a delivery limit'), expect.stringContaining('no database')],
+      [expect.stringContaining('no database')],
     ]);
   });
 });

@@ -43,7 +43,7 @@ type Option = keyof QueueArgumentOptions;
 /** The options that have an effect only together with one of some others. */
 const PARTNERS: { readonly [Name in Option]?: readonly Option[] } = {
   deadLetterRoutingKey: ['deadLetterExchange'],
-  deadLetterStrategy: ['deadLetterExchange'],
+  deadLetterStrategy: ['deadLetterExchange', 'deliveryLimit'],
   whenFull: ['maxMessages', 'maxBytes'],
   retryAfterMsMax: ['retryAfterMs'],
   retryMultiplier: ['retryAfterMs'],
@@ -91,6 +91,12 @@ export async function declareQueue(broker: Broker, name: string, given: QueueOpt
   const args = queueArguments(options);
   const idle = idleOption(options, args);
   if (idle) throw invalid(`${idle.text}; if a policy sets that, put '${ARGUMENT_OF_OPTION[idle.name]}' into arguments`);
+  const limit = (['maxMessages', 'maxBytes'] as const).find(one => options[one] !== undefined);
+  if (limit !== undefined && args['x-overflow'] === undefined && args['x-queue-type'] !== 'stream') {
+    throw invalid(
+      `${limit} needs whenFull: 'reject-publish' refuses new messages, and 'drop-head' deletes the oldest; for a queue that exists without it, put '${ARGUMENT_OF_OPTION[limit]}' into arguments`,
+    );
+  }
   const { durable = true, autoDelete = false } = options;
   const request = {
     name: shortText('name', name ?? ''),
