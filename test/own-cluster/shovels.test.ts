@@ -160,30 +160,48 @@ describe('a shovel', () => {
     },
   );
 
-  it('keeps the messages of a local exchange while it is paused, and deletes its queue with its definition', async () => {
-    await shovel('lasting', {
-      'src-uri': 'amqp://',
-      'src-exchange': 'amq.fanout',
-      'dest-uri': uri,
-      'dest-queue': 'lasting',
-    });
-    await untilState('lasting', 'running');
-    const own = async () =>
-      (await http.get<readonly { name: string }[]>('/api/queues')).filter(({ name }) =>
-        name.startsWith('shovel-lasting-'),
+  it.each(['here', 'there'])(
+    'keeps the messages of an exchange %s while it is paused, follows a new key, and deletes its queue with its definition',
+    async side => {
+      const [from, to] = side === 'here' ? [here, there] : [there, here];
+      const uris =
+        side === 'here' ? { 'src-uri': 'amqp://', 'dest-uri': uri } : { 'src-uri': uri, 'dest-uri': 'amqp://' };
+      const name = `lasting-${side}`;
+      const value = { ...uris, 'src-exchange': 'amq.direct', 'src-exchange-key': 'a', 'dest-queue': name };
+      await shovel(name, value);
+      await untilState(name, 'running');
+      const api = new HttpTestClient(from.ports[0]!.management);
+      const own = async () =>
+        (await api.get<readonly { name: string }[]>('/api/queues')).filter(one =>
+          one.name.startsWith(`shovel-${name}-`),
+        );
+      await http.ask('PUT', `/api/shovels/vhost/%2F/${name}/pause`);
+      await eventually(
+        'the end of its consumer',
+        async () => !(await api.ask('GET', '/api/consumers')).text.includes(`shovel-${name}-`),
       );
-    await http.ask('PUT', '/api/shovels/vhost/%2F/lasting/pause');
-    await eventually(
-      'the end of its consumer',
-      async () => !(await http.ask('GET', '/api/consumers')).text.includes('shovel-lasting-'),
-    );
-    const message = { routing_key: '', properties: {}, payload: 'kept', payload_encoding: 'string' };
-    await http.ask('POST', '/api/exchanges/%2F/amq.fanout/publish', message);
-    expect(await own()).toMatchObject([{ durable: true }]);
-    await http.ask('PUT', '/api/shovels/vhost/%2F/lasting/resume');
-    expect(await drain(there, 'lasting', 1)).toEqual(['kept']);
-    await http.ask('DELETE', '/api/parameters/shovel/%2F/lasting');
-    await eventually('the end of its queue', async () => (await own()).length === 0);
+      const message = { routing_key: 'a', properties: {}, payload: 'kept', payload_encoding: 'string' };
+      await api.ask('POST', '/api/exchanges/%2F/amq.direct/publish', message);
+      expect(await own()).toMatchObject([{ durable: true }]);
+      await put(name, { ...value, 'src-exchange-key': 'b' });
+      expect(await drain(to, name, 1)).toEqual(['kept']);
+      expect(await api.get('/api/exchanges/%2F/amq.direct/bindings/source')).toMatchObject([{ routing_key: 'b' }]);
+      await http.ask('DELETE', `/api/parameters/shovel/%2F/${name}`);
+      await eventually('the end of its queue', async () => (await own()).length === 0);
+    },
+  );
+
+  it('takes from an exchange there through a temporary queue if its user may declare no other', async () => {
+    const api = new HttpTestClient(there.ports[0]!.management);
+    await api.ask('PUT', '/api/users/narrow', { password: 'narrow', tags: '' });
+    await api.ask('PUT', '/api/permissions/%2F/narrow', { configure: '^amq', write: '^amq', read: '^amq' });
+    const source = { 'src-uri': uri.replace('guest:guest', 'narrow:narrow'), 'src-exchange': 'amq.fanout' };
+    await shovel('narrow', { ...source, 'dest-uri': 'amqp://', 'dest-queue': 'narrow' });
+    await untilState('narrow', 'running');
+    const message = { routing_key: '', properties: {}, payload: 'x', payload_encoding: 'string' };
+    await api.ask('POST', '/api/exchanges/%2F/amq.fanout/publish', message);
+    expect(await drain(here, 'narrow', 1)).toEqual(['x']);
+    expect((await http.ask('DELETE', '/api/parameters/shovel/%2F/narrow')).status).toBe(204);
   });
 
   it.each(['here', 'there'])('goes on after its exchange %s was deleted and declared again', async side => {

@@ -8,8 +8,8 @@ import type { LocalAddress } from './amqp-address.ts';
 import { parseShovel, type ShovelDefinition } from './definition.ts';
 
 /**
- * A shovel with `src-exchange` takes its messages through a queue of its own, which in RabbitMQ ends with the connection. In this cluster,
- * the queue has confirmed its messages, so it is durable, and ends only with the definition.
+ * A shovel with `src-exchange` takes its messages through a queue of its own, which in RabbitMQ ends with the connection. That queue
+ * has confirmed its messages, so ours is durable, and ends only with the definition.
  */
 
 const NAME_BYTES = 100;
@@ -31,7 +31,17 @@ export function ownQueueOf(
   return `${kind}-${shortened(withoutLineBreaks(name), NAME_BYTES)}-${digest.slice(0, DIGEST_LENGTH)}`;
 }
 
-function definitionIn(text: string): ShovelDefinition | undefined {
+/** The name of the durable queue on another broker, which shovels of several clusters may take from. */
+export function remoteQueueOf(
+  clusterId: string,
+  shovel: NameInVhost,
+  definition: ShovelDefinition,
+): string | undefined {
+  const name = ownQueueOf(shovel, definition);
+  return name && `${name}-${clusterId}`;
+}
+
+export function definitionIn(text: string): ShovelDefinition | undefined {
   const parsed = parseShovel('', parseJson(text) ?? null);
   return parsed.ok ? parsed.value : undefined;
 }
