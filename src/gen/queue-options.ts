@@ -20,7 +20,7 @@ export interface QueueArgumentOptions {
   readonly maxBytes?: number;
   /** The highest message priority that the queue distinguishes; higher priorities are delivered first. 0 means no priorities. Default: 31 in quorum queues, otherwise 0. AMQP argument: `x-max-priority`. */
   readonly maxPriority?: number;
-  /** The behaviour at the length limit: `drop-head` (default) removes the oldest message, `reject-publish` refuses new ones, and `reject-publish-dlx` also dead-letters them. AMQP argument: `x-overflow`. */
+  /** The behaviour at the length limit: `drop-head` (default) removes the oldest message, `reject-publish` (default in job queues and their `NAME.failed`) refuses new ones, and `reject-publish-dlx` also dead-letters them. AMQP argument: `x-overflow`. */
   readonly whenFull?: 'drop-head' | 'reject-publish' | 'reject-publish-dlx';
   /** Only one consumer at a time receives messages. When it leaves, the next one takes over. AMQP argument: `x-single-active-consumer`. */
   readonly singleActiveConsumer?: boolean;

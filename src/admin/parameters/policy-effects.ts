@@ -150,6 +150,7 @@ function stepsOf(parameters: ParametersView, present: readonly Parameter[], adde
 export const settingsBy = (parameters: ParametersView, policies: readonly Parameter[]): QueueSettings =>
   new QueueSettings({
     version: 0,
+    clusterVersion: parameters.clusterVersion,
     revisionOf: () => 0,
     hasPolicies: () => policies.length > 0,
     policiesOf: () => policies,

@@ -184,7 +184,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-overflow',
     label: 'overflow value',
     meaning:
-      'The behaviour at the length limit: `drop-head` (default) removes the oldest message, `reject-publish` refuses new ones, and `reject-publish-dlx` also dead-letters them.',
+      'The behaviour at the length limit: `drop-head` (default) removes the oldest message, `reject-publish` (default in job queues and their `NAME.failed`) refuses new ones, and `reject-publish-dlx` also dead-letters them.',
     more: 'use/queues.md#length-limits',
     value: oneOf(OVERFLOWS, 'invalid_overflow'),
     queues: 'message',

@@ -22,6 +22,8 @@ export interface Matched {
   readonly operatorPolicy: Policy | undefined;
   /** Only for job queues. */
   readonly jobs?: JobSettings | undefined;
+  /** The queue is a job queue or its `NAME.failed`, so a length limit refuses new messages by default. */
+  readonly holdsJobs?: true;
 }
 
 /** `operator`: a command has set it for this queue. `queue type`: queues of this type have it without an argument. */
@@ -117,8 +119,9 @@ export function effectiveArguments(
   matched: Matched,
   sources?: Map<string, SettingSource>,
 ): FieldTable {
-  if ((matched.policy ?? matched.additive ?? matched.operatorPolicy ?? matched.jobs) === undefined) return declared;
-  const kept = matched.jobs === undefined ? declared : withoutReplaced(declared, matched.jobs);
+  const { policy, additive, operatorPolicy, jobs, holdsJobs } = matched;
+  if ((policy ?? additive ?? operatorPolicy ?? jobs ?? holdsJobs) === undefined) return declared;
+  const kept = jobs === undefined ? declared : withoutReplaced(declared, jobs);
   const effective = new Map(kept);
   for (const { key, value, source } of effectiveDefinition(matched).values()) {
     const known = POLICY_KEYS.get(key);
@@ -128,6 +131,11 @@ export function effectiveArguments(
     const isOwn = own !== undefined && hasArgumentPrecedence(known, type, own, value);
     if (!isOwn) effective.set(name, argumentField(known.argument, value)!);
     sources?.set(name, isOwn ? 'argument' : source);
+  }
+  const isLimited = effective.has('x-max-length') || effective.has('x-max-length-bytes');
+  if (holdsJobs && isLimited && !effective.has('x-overflow')) {
+    effective.set('x-overflow', { type: 'string', value: 'reject-publish' });
+    sources?.set('x-overflow', 'job defaults');
   }
   return effective;
 }

@@ -57,6 +57,11 @@ export class Parameters {
     return this.#version;
   }
 
+  /** The version of the cluster, on which defaults depend. */
+  get clusterVersion(): number {
+    return this.#clusterVersion();
+  }
+
   /** Changes with each change of a parameter. */
   get changes(): number {
     return this.#changes;

@@ -1,9 +1,12 @@
+import { VERSIONS } from '../../lib/versions.ts';
+import { queueOfFailed } from '../../message/failed-queue.ts';
 import { argumentsOfPartitions } from '../arguments/partition-arguments.ts';
 import { type QueueType, queueType } from '../arguments/queue-type.ts';
 import { isClaim } from '../internal/claim-names.ts';
 import { LONG_RETAINED_PREFIX, RETAINED_PREFIX, WILLS_PREFIX } from '../internal/mqtt-queues.ts';
 import type { ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
 import { effectiveArguments, effectiveDefinition, type Matched, type SettingSource } from './effective-settings.ts';
+import { ofFailedQueue } from './failed-queue-policies.ts';
 import { jobSettingsFault, jobSettingsOf } from './job-settings.ts';
 import { type JsonObject, parseJson } from './json-value.ts';
 import {
@@ -18,7 +21,7 @@ import type { ParametersView } from './parameters.ts';
 import type { Pattern } from './pattern.ts';
 import { type ApplyTo, checkPolicy, type Policy, parsePolicy, policyPattern } from './policy.ts';
 import { POLICY_KEYS } from './policy-keys.ts';
-import { withQueueSettings } from './queue-settings.ts';
+import { hasFailedJobs, withQueueSettings } from './queue-settings.ts';
 
 interface Compiled extends Policy {
   readonly matcher: Pattern;
@@ -34,7 +37,10 @@ interface VhostPolicies {
 }
 
 /** The parameters, as far as they concern policies. */
-export type PolicyParameters = Pick<ParametersView, 'version' | 'hasPolicies' | 'policiesOf' | 'get' | 'jobSettings'>;
+export type PolicyParameters = Pick<
+  ParametersView,
+  'version' | 'clusterVersion' | 'hasPolicies' | 'policiesOf' | 'get' | 'jobSettings'
+>;
 
 /** The properties that policies depend on, which are also known of deleted queues. */
 type PolicyTarget = Pick<QueueRecord, 'vhost' | 'name' | 'arguments'> & Partial<Pick<QueueRecord, 'exclusiveOwner'>>;
@@ -111,12 +117,26 @@ export class Policies {
     if (isExempt(queue)) return NONE;
     const { vhost, name, arguments: table } = queue;
     const type = queueType(table);
-    const matched = this.#match(vhost, name, ({ applyTo, notOf }) => isForQueues(applyTo, type) && !notOf.has(type));
+    const found = this.#match(vhost, name, ({ applyTo, notOf }) => isForQueues(applyTo, type) && !notOf.has(type));
+    const matched = type === 'stream' ? found : this.#sparingJobs(queue, found);
     const parameter = type === 'stream' ? undefined : this.#parameters.jobSettings(queue);
     const stored = parameter && parseJson(parameter.value);
     // Earlier releases stored any value in this component.
     if (stored === undefined || jobSettingsFault(stored) !== undefined) return matched;
     return { ...matched, jobs: jobSettingsOf(queue, stored as JsonObject, matched) };
+  }
+
+  /** Keeps the policies from deleting jobs, if the queue is a job queue or its `NAME.failed`. */
+  #sparingJobs({ vhost, name, arguments: declared }: PolicyTarget, matched: Matched): Matched {
+    const parameters = this.#parameters;
+    if (parameters.clusterVersion < VERSIONS.v2_0_0) return matched;
+    const source = queueOfFailed(name);
+    if (source !== undefined) {
+      const own = parameters.get({ vhost, component: QUEUE_SETTINGS, name });
+      if (parameters.jobSettings({ vhost, name: source }) !== undefined || hasFailedJobs(own))
+        return ofFailedQueue(matched, declared, policy => (policy as Compiled).matcher.matches(source));
+    }
+    return parameters.jobSettings({ vhost, name }) === undefined ? matched : { ...matched, holdsJobs: true };
   }
 
   ofExchange({ vhost, name }: ExchangeRecord): Matched {

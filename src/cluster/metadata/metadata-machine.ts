@@ -5,7 +5,9 @@ import { checkQueueLimit } from '../../broker/access/queue-limit.ts';
 import type { StateChange } from '../../broker/access/state-change.ts';
 import { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import type { ParameterCommand } from '../../broker/policies/parameter-commands.ts';
+import { QUEUE_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import { Parameters, type ParametersView } from '../../broker/policies/parameters.ts';
+import { FAILED_JOBS_SETTINGS } from '../../broker/policies/queue-settings.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { DEFAULT_VHOST } from '../../broker/port/names.ts';
 import {
@@ -20,7 +22,7 @@ import { Topology, type TopologyView } from '../../broker/topology/topology.ts';
 import { assert, unreachable } from '../../lib/assert.ts';
 import { type GroupId, incarnation, type LogIndex, type NodeId } from '../../lib/ids.ts';
 import { knownVersion, VERSIONS } from '../../lib/versions.ts';
-import { queueOfFailed } from '../../message/failed-queue.ts';
+import { failedQueueOf, queueOfFailed } from '../../message/failed-queue.ts';
 import type { Checkpointable, CheckpointCut, CheckpointScope, Page } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { ApplyMeta, StateMachine } from '../../raft/state-machine.ts';
@@ -384,12 +386,22 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     this.#effects.policiesChanged = true;
   }
 
+  /** The `NAME.failed` of a deleted job queue still has failed jobs, and is marked so. */
+  #removeSettings(queue: QueueRecord): void {
+    const { parameters, topology, version } = this.#state;
+    const wasJobQueue = parameters.jobSettings(queue) !== undefined;
+    parameters.queueRemoved(queue);
+    const [vhost, name] = [queue.vhost, failedQueueOf(queue.name)];
+    if (wasJobQueue && version >= VERSIONS.v2_0_0 && topology.queue(vhost, name) !== undefined)
+      parameters.apply({ kind: 'add-parameter', vhost, component: QUEUE_SETTINGS, name, value: FAILED_JOBS_SETTINGS });
+  }
+
   #beforeTopologyChange(change: TopologyChange): void {
     this.#pages.beforeTopologyChange(change);
     this.#effects.changes.push(change);
     this.#changes.push(change);
     if ('queue' in change && change.kind !== 'queue-declared') this.#countQueue(change.queue, -1);
-    if (change.kind === 'queue-removed') this.#state.parameters.queueRemoved(change.queue);
+    if (change.kind === 'queue-removed') this.#removeSettings(change.queue);
     if (change.kind === 'queue-declared') this.#countQueue(change.queue, 1);
     if (change.kind !== 'queue-changed') return;
     this.#countQueue(change.now, 1);

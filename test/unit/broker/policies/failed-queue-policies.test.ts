@@ -1,0 +1,113 @@
+import { describe, expect, it } from 'vitest';
+import type { JsonObject } from '../../../../src/broker/policies/json-value.ts';
+import { queueSettingsFault } from '../../../../src/broker/policies/queue-settings.ts';
+import {
+  changeParameter,
+  declareQueue,
+  raiseVersion,
+  removeQueue,
+} from '../../../../src/cluster/metadata/metadata-commands.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { formedCluster, int, queueNamed, restoredFrom, table, text } from '../../../harness/broker/metadata.ts';
+import { policySet } from '../../../harness/broker/policy-commands.ts';
+
+const KINDS = ['policy', 'additive_policy', 'operator_policy'] as const;
+const REMOVING = { 'max-length': 10, overflow: 'drop-head', 'message-ttl': 1, expires: 1, 'delivery-limit': 0 };
+
+/** The job queue `reports`, its `reports.failed`, and two plain queues with similar names. */
+function cluster(version: number = VERSIONS.v2_0_0, ofFailed = table({})) {
+  const log = formedCluster(3, version);
+  for (const name of ['reports', 'reports.failed', 'reports.plain', 'reports.plain.failed']) {
+    const queue = queueNamed(name, { durable: true, arguments: name === 'reports.failed' ? ofFailed : table({}) });
+    log.run(declareQueue({ ...queue, preferredShard: undefined }));
+  }
+  log.run(
+    changeParameter({ kind: 'set-parameter', vhost: '/', component: 'job-settings', name: 'reports', value: '{}' }),
+  );
+  const queue = (name: string) => log.machine.topology.queue('/', name)!;
+  return {
+    log,
+    queue,
+    configOf: (name: string) => log.machine.settings.of(queue(name)),
+    set: (pattern: string, definition: JsonObject, component: string = 'policy') =>
+      log.run(changeParameter({ ...policySet(pattern, definition, { pattern }), component })),
+  };
+}
+
+describe('a length limit', () => {
+  it.each(KINDS)('in a %s refuses new jobs, and drops the head of plain queues', kind => {
+    const { set, configOf } = cluster();
+    set('^reports', { 'max-length': 10 }, kind);
+    const overflows = ['reports', 'reports.plain', 'reports.plain.failed'].map(name => configOf(name).length?.overflow);
+    expect(overflows).toEqual(['reject-publish', 'drop-head', 'drop-head']);
+  });
+
+  it('drops jobs if it says so', () => {
+    const { set, configOf } = cluster();
+    set('^reports$', { 'max-length': 10, overflow: 'drop-head' });
+    expect(configOf('reports').length?.overflow).toBe('drop-head');
+  });
+
+  it('of NAME.failed refuses, too', () => {
+    const { configOf } = cluster(VERSIONS.v2_0_0, table({ 'x-max-length-bytes': int(5) }));
+    expect(configOf('reports.failed').length).toEqual({ maxBytes: 5, overflow: 'reject-publish' });
+  });
+
+  it('changes with the version, in settings that the shards take for newer', () => {
+    const { log, set, configOf } = cluster(VERSIONS.v1_1_0);
+    set('^reports', { 'max-length': 10 });
+    const [jobs, failed] = [configOf('reports'), configOf('reports.failed')];
+    expect([jobs.length?.overflow, failed.length?.overflow]).toEqual(['drop-head', 'drop-head']);
+    expect(log.apply({ id: undefined, command: raiseVersion(VERSIONS.v2_0_0) }).policiesChanged).toBe(true);
+    expect([configOf('reports').length?.overflow, configOf('reports.failed').length]).toEqual([
+      'reject-publish',
+      undefined,
+    ]);
+    expect(configOf('reports').revision).toBeGreaterThan(jobs.revision!);
+  });
+});
+
+describe('a pattern that matches a job queue', () => {
+  const NOTHING = { length: undefined, messageTtlMs: undefined, expiresMs: undefined, deliveryLimit: undefined };
+
+  it.each(['policy', 'additive_policy'])('removes nothing from NAME.failed in a %s, whose other keys apply', kind => {
+    const { set, configOf } = cluster();
+    set('^reports', { ...REMOVING, 'rate-limit': 5 }, kind);
+    expect(configOf('reports.failed')).toMatchObject({ ...NOTHING, rate: { perSecond: 5 } });
+  });
+
+  it("leaves an operator's quota in force, if it only refuses", () => {
+    const refusing = cluster();
+    refusing.set('.*', REMOVING, 'operator_policy');
+    expect(refusing.configOf('reports.failed')).toMatchObject({
+      ...NOTHING,
+      length: { maxMessages: 10, overflow: 'reject-publish' },
+    });
+    const dropping = cluster(VERSIONS.v2_0_0, table({ 'x-max-length': int(50), 'x-overflow': text('drop-head') }));
+    dropping.set('.*', REMOVING, 'operator_policy');
+    expect(dropping.configOf('reports.failed').length).toEqual({ maxMessages: 50, overflow: 'drop-head' });
+  });
+
+  it('leaves a pattern for NAME.failed alone its effect', () => {
+    const { set, configOf } = cluster();
+    set('^reports', { 'max-length': 1, overflow: 'reject-publish' });
+    set('\\.failed$', REMOVING, 'additive_policy');
+    expect(configOf('reports.failed')).toMatchObject({
+      length: { maxMessages: 10, overflow: 'drop-head' },
+      messageTtlMs: 1,
+    });
+  });
+
+  it('removes nothing after the job queue was deleted, until NAME.failed is deleted, too', () => {
+    const { log, set, queue, configOf } = cluster();
+    set('^reports', REMOVING);
+    log.run(removeQueue(queue('reports').id));
+    expect(queue('reports')).toBeUndefined();
+    expect(configOf('reports.failed')).toMatchObject(NOTHING);
+    expect(restoredFrom(log.machine).settings.of(queue('reports.failed'))).toMatchObject(NOTHING);
+    const marks = () => log.machine.parameters.list().filter(({ component }) => component === 'queue-settings');
+    expect(marks().map(queueSettingsFault)).toEqual([undefined]);
+    log.run(removeQueue(queue('reports.failed').id));
+    expect(marks()).toEqual([]);
+  });
+});
