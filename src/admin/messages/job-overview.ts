@@ -158,27 +158,30 @@ export class JobOverview {
     state: JobStateName | undefined,
     id: string | undefined,
   ): Promise<Result<Found>> {
-    const where = id === undefined ? {} : { [JOB_ID]: id };
+    const record = this.#queueOf(source, queue);
+    if (record === undefined && source === 'failed') return NONE;
+    // The state of a job says whether it is in the queue, and where it is in the history. A dead letter can outlast the state.
+    const isTracked = id !== undefined && source !== 'failed' && record !== undefined;
+    const known = await this.#statusOf(access, queue, isTracked ? id : undefined, source === 'done');
+    if (!known.ok) return known;
+    const status = known.value;
+    if (isTracked && (status === undefined || hasEnded(status) !== (source === 'done'))) return NONE;
+    const where = id === undefined ? {} : { [JOB_ID]: status?.id ?? id };
     const from = parseMessagePosition(position);
     const wanted = { count: PAGE_JOBS_MAX, bodyBytesMax: BROWSED_BODY_BYTES_MAX };
     if (source === 'done') {
       const request = { vhost: queue.vhost, queue: queue.name, from: from?.position, ...wanted };
-      const page = await this.#deps.kept.find(request, { where, states: statesNamed(state ?? 'done') });
+      const offsets = status?.offset === undefined ? undefined : [{ first: status.offset, end: status.offset + 1 }];
+      const page = await this.#deps.kept.find(request, { where, offsets, states: statesNamed(state ?? 'done') });
       return page.ok ? succeeded({ rows: page.value.rows, next: page.value.next?.toString() }) : page;
     }
-    const record = this.#queueOf(source, queue);
-    if (record === undefined) return NONE;
-    // For an unfinished job with a given id, start reading at that job. The queue knows its position, so no scan is needed.
-    const fromId = source === 'unfinished' ? id : undefined;
-    const status = await this.#statusOf(access, queue, fromId);
-    if (!status.ok) return status;
-    if (fromId !== undefined && (status.value === undefined || hasEnded(status.value))) return NONE;
     const queued = state && source === 'unfinished' ? queuedStateFor(state) : undefined;
     const search = { where, jobState: state && isKindOfDelayed(state) ? state : undefined };
-    const page = await this.#deps.messages.findIn(record, { from, fromId, state: queued, ...wanted }, search);
+    const request = { from, fromId: status?.id, state: queued, ...wanted, ...(isTracked && { count: 1 }) };
+    const page = await this.#deps.messages.findIn(record!, request, search);
     if (!page.ok) return page;
     const { rows, next } = page.value;
-    return succeeded({ rows, next: next && fromId === undefined ? positionText(next) : undefined });
+    return succeeded({ rows, next: next && !(isTracked && rows.length > 0) ? positionText(next) : undefined });
   }
 
   /** Reads the whole body of each found message, because a search returns only the beginning of a large body. */
@@ -232,9 +235,10 @@ export class JobOverview {
     access: SessionAccess,
     { vhost, name }: QueueRecord,
     id: string | undefined,
+    withAttempts = false,
   ): Promise<Result<QueueStatus | undefined>> {
     if (id === undefined || access.queue('read', name) !== undefined) return succeeded(undefined);
-    const states = await this.#deps.states.read(access, { vhost, queue: name, id, withoutResult: true });
+    const states = await this.#deps.states.read(access, { vhost, queue: name, id, withAttempts, withoutResult: true });
     return states.ok ? succeeded(states.value.found[0]) : states;
   }
 }

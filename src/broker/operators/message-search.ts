@@ -178,6 +178,10 @@ export const wantedHeaders = ({
   ...Object.entries(whereAny),
 ];
 
+/** Returns the id or key of the job to which all matches belong. Undefined if the search names no single job. */
+export const soughtJobId = (search: MessageSearch): string | undefined =>
+  partsOf(search).find(({ where, match }) => match === undefined && where?.[JOB_ID])?.where?.[JOB_ID];
+
 /** Whether the search looks for a text in the whole message, and so needs its stack trace, too. */
 export const isInWholeMessage = (search: MessageSearch): boolean =>
   partsOf(search).some(part => part.match === 'part' && wantedHeaders(part).some(([header]) => header === ''));

@@ -109,10 +109,7 @@ export interface SearchRequest extends Omit<PageRequest, 'skip' | 'countMax'> {
   readonly isByState?: boolean | undefined;
   /** The position in a stream at which the search ends. */
   readonly end?: number;
-  /**
-   * All matches belong to the job with this id, so the leader uses its index of jobs. The search ends after `lookedMax` messages, which
-   * bounds that index.
-   */
+  /** A search for one job ends after `lookedMax` messages. Leaders of release 1.1.0 use their index of jobs only with this field. */
   readonly job?: { readonly id: string; readonly lookedMax: number };
   /** The search begins at the message that the queue tracks under this id, if it has one. */
   readonly fromId?: string | undefined;
