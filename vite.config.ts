@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { type BuildOptions, build, defineConfig, type Plugin, type Rolldown } from 'vite';
 import { tooOld } from './bin/too-old.js';
 
@@ -10,6 +11,11 @@ const PROGRAMS = {
 };
 /** Files that applications import. `tsconfig.build.json` writes their types. */
 const LIBRARIES = { client: 'src/client/client.ts', testing: 'src/client/testing.ts' };
+/**
+ * Packages that commands and the client need at their start. As 200 files, they would take most of its time. `devalue` is only an ES module,
+ * which the libraries cannot require. All other packages stay in `node_modules`.
+ */
+const ssr = { noExternal: ['@bufbuild/protobuf', '@grpc/grpc-js', '@js-sdsl/ordered-map', 'devalue', 'yaml'] };
 
 const bundleOf = (input: Record<string, string>, output: Rolldown.OutputOptions): BuildOptions => ({
   ssr: true,
@@ -52,20 +58,29 @@ const libraries: Plugin = {
         emptyOutDir: false,
         license: { fileName: 'commonjs/licences.md' },
       },
-      // This package is only an ES module.
-      ssr: { noExternal: ['devalue'] },
+      ssr,
       plugins: [wrappers],
       logLevel: 'warn',
     });
   },
 };
 
-/** Puts the program's 800 modules into a few files, which load faster. Packages stay in `node_modules`. */
+/** Fills the cache of compiled code that `bin/warren.js` reads. The script for completion needs every command. */
+const compileCache: Plugin = {
+  name: 'compile-cache',
+  closeBundle() {
+    const env = { NODE_COMPILE_CACHE: 'dist/compile-cache', NODE_COMPILE_CACHE_PORTABLE: '1' };
+    execFileSync(process.execPath, ['dist/cli/main.js', 'completion', 'bash'], { env });
+  },
+};
+
+/** Puts the program's 800 modules into a few files, which load faster. */
 export default defineConfig({
   build: {
     ...bundleOf(PROGRAMS, { entryFileNames: '[name].js', chunkFileNames: 'chunks/[name]-[hash].js' }),
     emptyOutDir: true,
   },
-  plugins: [libraries],
+  ssr,
+  plugins: [libraries, compileCache],
   logLevel: 'warn',
 });

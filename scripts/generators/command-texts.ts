@@ -14,6 +14,16 @@ export const withCommandTable = (page: string): string =>
     ...COMMANDS.map(command => [`\`${typed(command).replaceAll('|', '\\|')}\``, command.help, flagsCell(command)]),
   ]);
 
+/** src/gen/command-summaries.ts: for each first word, the second words, or the description of a command that has only one word. */
+export function commandSummariesSource(): string {
+  const rows = Array.from(
+    Map.groupBy(COMMANDS, ({ name }) => name.split(' ')[0]!),
+    ([word, family]) => [word, family.flatMap(({ name }) => name.split(' ')[1] ?? []).join(', ') || family[0]!.help],
+  );
+  const table = JSON.stringify(Object.fromEntries(rows), undefined, 2);
+  return `// Generated from the commands by \`npm run generate\`.\n\nexport const COMMAND_SUMMARIES: Readonly<Record<string, string>> = ${table};\n`;
+}
+
 const flagsCell = (command: Command): string =>
   optionsOf(command)
     .filter(flag => !CONNECTION_FLAGS.includes(flag) && !COMMON.includes(flag.name))

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { answerSchemasSource } from './answer-schemas.ts';
 import { queueOptionsSource, withArgumentTables } from './argument-texts.ts';
 import { withAuditTable } from './audit-texts.ts';
-import { withCommandTable } from './command-texts.ts';
+import { commandSummariesSource, withCommandTable } from './command-texts.ts';
 import { withEndpointTable } from './endpoint-texts.ts';
 import { withNumberTable } from './number-texts.ts';
 import { withSettingsTable } from './settings-table.ts';
@@ -27,6 +27,7 @@ export function generate(folder: string): void {
   generateProto(folder);
   writeFileSync(join(folder, 'src/gen/queue-options.ts'), queueOptionsSource());
   writeFileSync(join(folder, 'src/gen/answer-schemas.ts'), answerSchemasSource());
+  writeFileSync(join(folder, 'src/gen/command-summaries.ts'), commandSummariesSource());
   for (const [path, write] of Object.entries(PAGES)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), write(readFileSync(join(root, path), 'utf8')));

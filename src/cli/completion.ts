@@ -1,8 +1,10 @@
 /** Scripts for the completion in shells. They contain the whole table of commands, so a Tab key starts no process. */
+
+import { COMMAND_SUMMARIES } from '../gen/command-summaries.ts';
 import { COMMAND_WORDS, offeredCommands } from './command-table.ts';
-import { summaryOf, TOPICS } from './help.ts';
 import type { FlagSpec } from './lib/arguments.ts';
 import { type Command, complain, EXIT_OK, optionsOf, print } from './lib/command.ts';
+import { TOPICS } from './overview.ts';
 
 /** A word that can be completed, and its description. */
 type Completion = readonly [word: string, help: string];
@@ -22,11 +24,11 @@ export async function completionScript(shell: Shell): Promise<string> {
   const families = await Promise.all(COMMAND_WORDS.map(async word => [word, await offeredCommands(word)] as const));
   return SCRIPTS[shell]({
     firstWords: [
-      ...families.map(([word, family]): Completion => [word, summaryOf(family)]),
+      ...Object.entries(COMMAND_SUMMARIES),
       ['help', 'Describe a command'],
       ['version', 'Print the version'],
     ],
-    topics: Object.entries(TOPICS).map(([name, { help }]) => [name, help]),
+    topics: Object.entries(TOPICS),
     secondWords: families
       .filter(([word, [first]]) => first!.name !== word)
       .map(([word, family]) => [word, family.map(({ name, help }) => [name.split(' ')[1]!, help])]),

@@ -1,33 +1,21 @@
-import { fileURLToPath } from 'node:url';
-import { INSTALLATION } from '../lib/installation.ts';
 import { isOneEditApart } from '../lib/near-names.ts';
 import { OPTIONS } from '../node/config/config.ts';
 import { environmentName } from '../node/config/environment.ts';
-import { VERSION } from '../node/config/version.ts';
-import { COMMAND_WORDS, findCommand, HEADINGS, offeredCommands } from './command-table.ts';
+import { COMMAND_WORDS, findCommand, offeredCommands } from './command-table.ts';
 import { EXAMPLES } from './examples.ts';
 import { CONNECTION_FLAGS } from './lib/admin-client.ts';
 import type { FlagSpec } from './lib/arguments.ts';
 import { type Command, optionsOf, typed } from './lib/command.ts';
+import { columnsOf, paragraphs, withManual, wrapped } from './lib/help-layout.ts';
+import type { Topic } from './overview.ts';
 import { equivalentOf } from './rabbitmq/equivalents.ts';
 
-/** Topics of `warren help` that are not commands. */
-export const TOPICS: Readonly<Record<string, { readonly help: string; readonly text: () => string }>> = {
-  connection: { help: 'Options for the address, TLS and the login', text: connection },
-  configuration: { help: 'Settings of a node', text: configuration },
-};
-
-const LINE_MAX = 100;
-/** In two columns, a longer string on the left has a line of its own. */
-const LEFT_MAX = 32;
-
-type Row = readonly [left: string, right: string];
+const TOPIC_TEXTS: Readonly<Record<Topic, () => string>> = { connection, configuration };
 
 /** Returns the text of `warren help` for these words. Undefined if no command has this name. */
 export async function helpFor(words: readonly string[]): Promise<string | undefined> {
-  const [first] = words;
-  if (first === undefined) return overview();
-  if (Object.hasOwn(TOPICS, first)) return TOPICS[first]!.text();
+  const [first = ''] = words;
+  if (Object.hasOwn(TOPIC_TEXTS, first)) return TOPIC_TEXTS[first as Topic]();
   const found = await findCommand(words);
   if (found !== undefined) return helpOf(found.command);
   const family = await offeredCommands(first);
@@ -53,27 +41,6 @@ export async function unknownCommand([first = '', second]: readonly string[]): P
   const names = [...COMMAND_WORDS, 'help', 'version'];
   const near = names.find(name => isOneEditApart(name, first));
   return `unknown command "${first}"; ${near === undefined ? `known commands: ${names.join(', ')}` : `did you mean "${near}"?`}`;
-}
-
-async function overview(): Promise<string> {
-  const topics = Object.entries(TOPICS).map(([name, { help }]): Row => [`help ${name}`, help]);
-  const width = Math.max(...[...COMMAND_WORDS, ...topics.map(([left]) => left)].map(word => word.length));
-  const sections = Object.entries(HEADINGS).map(async ([heading, files]) => {
-    const rows = Object.keys(files).map(async (word): Promise<Row> => [word, summaryOf(await offeredCommands(word))]);
-    return `${heading}:\n${columnsOf(await Promise.all(rows), width)}`;
-  });
-  return paragraphs(
-    `warren ${VERSION}\nUsage: warren COMMAND [SUBCOMMAND] [ARGUMENTS] [OPTIONS]`,
-    ...(await Promise.all(sections)),
-    `Help:\n${columnsOf([['help COMMAND', 'Subcommands, options and an example: warren help queues declare'], ...topics], width)}`,
-    withManual('The manual begins at docs/README.md'),
-  );
-}
-
-/** Returns the second words of the commands, or the description of a command that has only one word. */
-export function summaryOf(family: readonly Command[]): string {
-  const seconds = family.flatMap(({ name }) => name.split(' ')[1] ?? []);
-  return seconds.length === 0 ? family[0]!.help : seconds.join(', ');
 }
 
 function helpOf(command: Command): string {
@@ -107,30 +74,5 @@ function configuration(): string {
   return `Settings of a node, as YAML keys of warren server --config FILE and as environment variables:\n\n${columnsOf([...options, peers])}\n`;
 }
 
-/** Completes the paths of the manual's pages, because a command runs in any directory. */
-const withManual = (text: string): string =>
-  text.replace(/\bdocs\/[\w/-]+\.md\b/g, page => fileURLToPath(new URL(page, INSTALLATION)));
-
-const paragraphs = (...texts: readonly (string | false | undefined)[]): string =>
-  `${texts.filter(Boolean).join('\n\n')}\n`;
-
 const flagLines = (flags: readonly FlagSpec[]): string =>
   columnsOf(flags.map(({ name, value, help }) => [`--${name}${value === undefined ? '' : ` ${value}`}`, help]));
-
-/** Breaks long lines between words. */
-const wrapped = (text: string, max = LINE_MAX): string =>
-  text.replace(new RegExp(`(?![^\\n]{1,${max}}$)([^\\n]{1,${max}}) `, 'gm'), '$1\n');
-
-/** Formats two columns. Long strings of the second one continue below its beginning. */
-function columnsOf(
-  rows: readonly Row[],
-  width = Math.min(LEFT_MAX, Math.max(...rows.map(([left]) => left.length))),
-): string {
-  const indent = ' '.repeat(width + 4);
-  return rows
-    .map(([left, right]) => {
-      const start = left.length > width ? `  ${left}\n${indent}` : `  ${left.padEnd(width)}  `;
-      return start + wrapped(right, LINE_MAX - indent.length).replaceAll('\n', `\n${indent}`);
-    })
-    .join('\n');
-}

@@ -47,6 +47,7 @@ export async function runCommand(given: readonly string[]): Promise<number> {
 }
 
 async function help(words: readonly string[]): Promise<number> {
+  if (words.length === 0) return printed((await import('./overview.ts')).overview());
   const text = await (await import('./help.ts')).helpFor(words);
   return text === undefined ? complainOfUnknown(words) : printed(text);
 }

@@ -1,4 +1,3 @@
-import { validateHeaderName, validateHeaderValue } from 'node:http';
 import { shownUrl } from '../../lib/shown-url.ts';
 import { integer, type Option, type OptionValue, text, texts, url } from './option-kinds.ts';
 
@@ -72,6 +71,8 @@ const isWebAddress = (address: string): boolean =>
   URL.canParse(address) && ['http:', 'https:'].includes(new URL(address).protocol);
 
 function isHeader(name: string, value: string): boolean {
+  // An import would load `fetch`, too, at the start of each command.
+  const { validateHeaderName, validateHeaderValue } = process.getBuiltinModule('node:http');
   try {
     validateHeaderName(name);
     validateHeaderValue(name, value);

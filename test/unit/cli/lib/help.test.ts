@@ -4,6 +4,7 @@ import { allCommands, COMMAND_WORDS, findCommand } from '../../../../src/cli/com
 import { EXAMPLES } from '../../../../src/cli/examples.ts';
 import { helpFor } from '../../../../src/cli/help.ts';
 import { parseArguments } from '../../../../src/cli/lib/arguments.ts';
+import { overview } from '../../../../src/cli/overview.ts';
 import { warrenCommandsIn } from '../../../harness/documents/samples.ts';
 
 it('descriptions of commands have line breaks of their own only between sentences', async () => {
@@ -46,23 +47,17 @@ it('the help of each command has an example that the command accepts', async () 
 });
 
 it('the overview has each first word under a heading, and no superseded name', async () => {
-  const overview = (await helpFor([]))!;
-  expect(COMMAND_WORDS.filter(word => !overview.includes(`\n  ${word} `))).toEqual([]);
-  expect(overview).toMatch(/\n\nCluster:\n {2}cluster +members, .*failover,\s+switchover/);
-  expect(overview + (await helpFor(['cluster']))).not.toContain('take-over');
+  const text = overview();
+  expect(COMMAND_WORDS.filter(word => !text.includes(`\n  ${word} `))).toEqual([]);
+  expect(text).toMatch(/\n\nCluster:\n {2}cluster +members, .*failover,\s+switchover/);
+  expect(text + (await helpFor(['cluster']))).not.toContain('take-over');
   expect(await helpFor(['cluster', 'take-over'])).toContain('cluster failover');
 });
 
 it('help fits 100 columns, and the pages of the manual that it names exist', async () => {
-  const topics = [
-    '',
-    'connection',
-    'configuration',
-    ...COMMAND_WORDS,
-    ...(await allCommands()).map(({ name }) => name),
-  ];
-  const texts = await Promise.all(topics.map(topic => helpFor(topic.split(' ').filter(Boolean))));
-  const lines = texts.flatMap(text => text!.split('\n'));
+  const topics = ['connection', 'configuration', ...COMMAND_WORDS, ...(await allCommands()).map(({ name }) => name)];
+  const texts = await Promise.all(topics.map(topic => helpFor(topic.split(' '))));
+  const lines = [overview(), ...texts].flatMap(text => text!.split('\n'));
   // Examples are copied, and paths depend on the installation.
   expect(lines.filter(line => line.length > 100 && !/^ {2}warren |\.md\b/.test(line))).toEqual([]);
   const pages = lines.flatMap(line => line.match(/(?<=^| )\S+\.md\b/g) ?? []);
