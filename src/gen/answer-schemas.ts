@@ -157,7 +157,7 @@ export const ANSWER_SCHEMAS = {"routes": {
 "POST warren/find/:vhost": {"$ref":"#/components/schemas/FoundPage"},
 "GET warren/findings": {"type":"array","items":{"$ref":"#/components/schemas/FindingRow"}},
 "GET warren/findings/:vhost": {"type":"array","items":{"$ref":"#/components/schemas/FindingRow"}},
-"POST warren/finish-upgrade": {"type":"object","properties":{"version":{"type":"number"}},"required":["version"]},
+"POST warren/finish-upgrade": {"type":"object","properties":{"version":{"type":"number"},"id_forecasts":{"type":"array","items":{"type":"string"},"description":"For each queue with deduplication ids: the memory that they need, and whether they fit. Missing in release 1.1.0."}},"required":["version"]},
 "PUT warren/job-queues/:vhost/:queue": {"$ref":"#/components/schemas/DeclaredJobQueue"},
 "GET warren/job-queues/:vhost/:queue/counts": {"$ref":"#/components/schemas/JobCounts"},
 "POST warren/job-queues/:vhost/:queue/list": {"$ref":"#/components/schemas/JobPage"},

@@ -50,7 +50,7 @@ export interface QueueArgumentOptions {
   readonly deduplicationDelayMaxMs?: number;
   /** The deduplication window: the time for which the queue remembers an id, up to 7 days. Default: as long as its message is in the queue. The unit is milliseconds. AMQP argument: `x-cache-ttl`. */
   readonly cacheTtlMs?: number;
-  /** The maximum number of ids that the queue remembers for deduplication with `cacheTtlMs`, up to 10,000,000. The oldest is forgotten first. Default: 100,000. AMQP argument: `x-cache-size`. */
+  /** The maximum number of ids that the queue remembers for deduplication with `cacheTtlMs`, up to 500,000,000. The oldest is forgotten first. Default: only the time limits them. AMQP argument: `x-cache-size`. */
   readonly cacheSize?: number;
   /** The name of a header that delays its message until a given time: milliseconds or seconds since 1970, or a string such as `2030-01-31T08:00:00Z`. AMQP argument: `x-delivery-time-header`. */
   readonly deliveryTimeHeader?: string;
@@ -82,7 +82,7 @@ export interface QueueArgumentOptions {
   readonly historyMaxMessages?: number;
   /** Enables job states: the time for which the queue remembers the outcome and the result of each message with an id, such as `7D` or `12h`, up to a year. AMQP argument: `x-track`. */
   readonly track?: string;
-  /** The maximum number of ended messages whose outcome the queue remembers with `track`, up to 10,000,000. The oldest is forgotten first. Default: 1,000,000. AMQP argument: `x-track-max`. */
+  /** The maximum number of ended messages whose outcome the queue remembers with `track`, up to 500,000,000. The oldest is forgotten first. Default: only the time and the budget for records limit them. AMQP argument: `x-track-max`. */
   readonly trackMax?: number;
 }
 

@@ -44,7 +44,16 @@ it('tells each publisher of a batch whether its job is a duplicate, also after t
   const jobs = await warren.jobs('batch', { cacheSize: 2 });
   const handles = await Promise.all([...'aabbcad'].map(id => jobs.publish(1, { id })));
   expect(handles.map(({ isDuplicate }) => Number(isDuplicate)).join('')).toBe('0101010');
-  expect(warnings).toContainEqual(expect.stringContaining("has not stored job 'a'"));
+});
+
+it('remembers no id that the client has generated, even if it deduplicates by message id', async () => {
+  const jobs = await warren.jobs('generated', BY_ID);
+  const worker = jobs.work(() => 'done');
+  const handles = [await jobs.publish(1), await jobs.publish(2, { id: 'given' })];
+  await Promise.all(handles.map(handle => handle.result()));
+  await worker.close();
+  const again = await Promise.all(handles.map(({ id }) => jobs.publish(3, { id })));
+  expect(again.map(({ isDuplicate }) => isDuplicate)).toEqual([false, true]);
 });
 
 it('skips the run of a schedule exactly while an earlier one is in the queue', async () => {
@@ -176,7 +185,8 @@ describe('a warning', () => {
       );
     for (let i = 0; i < 2; i++) expect(await declare('message-id')).not.toContain('twice');
     expect(await declare('order')).toContain('the same message-id run twice');
-    expect(await declare()).toContain('the same order run twice');
+    expect(await declare()).not.toContain('twice');
+    expect(await declare('x-deduplication-header')).toContain('the same order run twice');
   });
 });
 

@@ -38,7 +38,7 @@ async function settingsOf(queue: string): Promise<Record<string, string>> {
   return Object.fromEntries(rows.map(({ setting, value, source }) => [setting.slice(2), `${value} ${source}`]));
 }
 
-it('has the released defaults, and frameworks declare it without arguments', async () => {
+it('has its defaults, and frameworks declare it without arguments', async () => {
   await runHere(['queues', 'declare', 'plain', '--preset', 'jobs', '--address', addressOf(1)]);
   const defaults = {
     'delivery-limit': 9,
@@ -47,10 +47,8 @@ it('has the released defaults, and frameworks declare it without arguments', asy
     'delayed-retry-max': 3_600_000,
     'delayed-retry-jitter': 20,
     track: '1D',
-    'track-max': 100_000,
     'message-deduplication': true,
     'cache-ttl': 86_400_000,
-    'cache-size': 100_000,
     'dead-letter-exchange': '',
     'dead-letter-routing-key': 'plain.failed',
   };
@@ -66,18 +64,37 @@ it('has the released defaults, and frameworks declare it without arguments', asy
   ]);
 });
 
-it('replaces all settings, or keeps them, and warns when it forgets', async () => {
+it('keeps the omitted settings for ids and results, and resets the others', async () => {
+  const lasting = { track: '7D', trackMax: 9, cacheTtlMs: 8, cacheSize: 7, deduplicationHeader: 'message-id' };
+  await warren.jobs('lasting', { ...lasting, retryJitter: 1 });
+  const { json } = await put('warren/job-queues/%2F/lasting', { settings: { 'delivery-limit': 4 } });
+  expect(json).toMatchObject({ changes: [{ setting: 'delayed-retry-jitter' }, { setting: 'delivery-limit' }] });
+  expect(json).toMatchObject({ warnings: [] });
+  const queues = [{ vhost: '/', name: 'lasting', preset: 'jobs', settings: { 'delivery-limit': 5 } }];
+  await http.ask('POST', '/api/definitions', { queues });
+  expect(await settingsOf('lasting')).toMatchObject({
+    'delivery-limit': '5 job settings',
+    'delayed-retry-jitter': '20 job defaults',
+    track: '7D job settings',
+    'track-max': '9 job settings',
+    'cache-ttl': '8 job settings',
+    'cache-size': '7 job settings',
+    'deduplication-header': 'message-id job settings',
+  });
+});
+
+it('keeps all settings in a call without any, and warns when a call asks to forget', async () => {
   await warren.jobs('deployed', { attempts: 3, track: '7D' });
-  const { json } = await put('warren/job-queues/%2F/deployed', { settings: { 'delivery-limit': 4 } });
+  const { json } = await put('warren/job-queues/%2F/deployed', { settings: { 'delivery-limit': 4, track: '2D' } });
   expect(json).toMatchObject({
     changes: [
       { setting: 'delivery-limit', from: 2, to: 4 },
-      { setting: 'track', from: '7D' },
+      { setting: 'track', from: '7D', to: '2D' },
     ],
     warnings: [expect.stringContaining('fewer job states')],
   });
   await warren.jobs('deployed');
-  expect(await settingsOf('deployed')).toMatchObject({ 'delivery-limit': '4 job settings', track: '1D job defaults' });
+  expect(await settingsOf('deployed')).toMatchObject({ 'delivery-limit': '4 job settings', track: '2D job settings' });
 });
 
 it("leaves the workers' settings when twenty programs start at once", async () => {

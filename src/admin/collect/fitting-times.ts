@@ -2,7 +2,7 @@ import { TRACK_MS_MAX } from '../../queue/commands/limits.ts';
 import type { Kept, KeptPast } from '../../queue/views/kept-past.ts';
 
 /** The memory for each entry, as in docs/operate/capacity.md. From `MEASURED_MIN` entries on, their real size counts. */
-const ENTRY_BYTES: Readonly<Record<Kept['kind'], number>> = {
+export const ENTRY_BYTES: Readonly<Record<Kept['kind'], number>> = {
   streams: 30,
   histories: 30,
   states: 50,
@@ -10,6 +10,8 @@ const ENTRY_BYTES: Readonly<Record<Kept['kind'], number>> = {
   ids: 30,
 };
 const MEASURED_MIN = 50_000;
+/** Advised values leave this much room for a rate that varies. */
+export const MARGIN = 1.1;
 /** When memory is short, the references and tables of a stream or history take as much as this number of entries. */
 const UNBUNDLED_MAX = 10_000;
 
@@ -62,7 +64,7 @@ const sum = <Item>(items: readonly Item[], of: (item: Item) => number): number =
   items.reduce((total, item) => total + of(item), 0);
 
 /** The highest number from 0 to `max` that fits. */
-function highest(max: number, fits: (value: number) => boolean): number {
+export function highest(max: number, fits: (value: number) => boolean): number {
   let [low, high] = [0, max];
   while (high - low > 1) {
     const middle = (low + high) / 2;

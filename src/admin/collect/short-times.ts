@@ -1,11 +1,13 @@
 import { bytesOf, MEMORY_WORDS } from '../../broker/operators/node-memory.ts';
 import { durationText, type FoundProblem } from '../../broker/operators/problem.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { safeIdBytes } from '../../cluster/node-session/id-room.ts';
 import { mergeByKey } from '../../lib/maps.ts';
 import { ID_WINDOW_IDS_MAX } from '../../queue/commands/limits.ts';
 import type { Kept } from '../../queue/views/kept-past.ts';
-import { fittingTimes } from './fitting-times.ts';
+import { fittingTimes, MARGIN } from './fitting-times.ts';
 import { isDefault, placeOf, placeText, type SettingPlace } from './forgetful-queues.ts';
+import { idForecastsOf, keptPastsOf } from './id-forecasts.ts';
 
 /** The keys in policies for the time and the number of each kind of entries. */
 const KEYS: Readonly<Record<Kept['kind'], readonly [time: string, count: string]>> = {
@@ -15,8 +17,6 @@ const KEYS: Readonly<Record<Kept['kind'], readonly [time: string, count: string]
   streams: ['max-age', 'max-length-bytes'],
   ids: ['cache-ttl', 'cache-size'],
 };
-/** Advised values leave this much room for a rate that varies. */
-const MARGIN = 1.1;
 
 interface Shortfall {
   readonly kind: Kept['kind'];
@@ -38,19 +38,23 @@ export interface ShortTime extends Shortfall {
   readonly hasRoom?: boolean;
 }
 
-const isNeverCut = ({ kind }: Pick<Kept, 'kind'>): boolean => kind === 'streams' || kind === 'ids';
-
 /** Returns `max` short times of the queues on this node, the largest queues first, and a cut of each further virtual host that has one. */
 export function shortTimesOf(node: ClusterNode, max: number, nowMs: number): ShortTime[] {
-  const pasts = [...node.hostedShards()].flatMap(({ machine }) => [...machine.keptPasts(nowMs)]);
+  const pasts = keptPastsOf(node, nowMs);
   if (pasts.length === 0 || node.nodeSession === undefined) return [];
   const only = (isMeant: (kept: Kept) => boolean) => pasts.map(past => ({ ...past, kept: past.kept.filter(isMeant) }));
+  // Ids take their part of the budget first. A lack of memory for them is a problem of its own.
+  const { bytesMax } = node.records;
+  const idBytes = idForecastsOf(node, pasts).reduce((sum, { neededBytes }) => sum + neededBytes, 0);
   const fitting = new Map([
     ...fittingTimes(
-      only(kept => !isNeverCut(kept)),
-      node.records.bytesMax,
+      only(({ kind }) => kind !== 'streams' && kind !== 'ids'),
+      bytesMax - Math.min(idBytes, safeIdBytes(bytesMax)),
     ),
-    ...fittingTimes(only(isNeverCut), node.memoryRoomBytes),
+    ...fittingTimes(
+      only(({ kind }) => kind === 'streams'),
+      node.memoryRoomBytes,
+    ),
   ]);
   const hasRoom = !node.records.isNearBudget();
   const found: ShortTime[] = [];
@@ -114,7 +118,7 @@ export function shortTimeProblem({
   const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
   const texts = {
     cut: `queue ${queue}${place} keeps ${keeps}, because a node's budget for records was full: the oldest were deleted`,
-    memory: `at the present rate, queue ${queue} has memory to keep ${keeps}; then ${isNeverCut({ kind }) ? 'publishers are blocked' : 'the oldest are deleted'}`,
+    memory: `at the present rate, queue ${queue} has memory to keep ${keeps}; then ${kind === 'streams' ? 'publishers are blocked' : 'the oldest are deleted'}`,
     count: `at the present rate, ${kind === 'histories' ? 'the length limit of its history' : countKey} lets queue ${queue} keep ${keeps}`,
   };
   const value = kind === 'ids' ? String(Math.max(1, Math.floor(fitsMs / 1_000)) * 1_000) : intervalText(fitsMs);

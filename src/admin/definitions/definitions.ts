@@ -75,7 +75,12 @@ export type Definition =
       readonly arguments: FieldTable;
     }
   /** A policy or another parameter. Global ones have no vhost. */
-  | ({ readonly kind: 'parameter'; readonly isImplied?: true } & Parameter)
+  | ({
+      readonly kind: 'parameter';
+      readonly isImplied?: true;
+      /** The settings of a queue with a preset, which are a declaration: see `declaredSettings`. */
+      readonly isDeclared?: true;
+    } & Parameter)
   /** An entry that this broker does not support. It is reported, never silently dropped. */
   | { readonly kind: 'unsupported'; readonly item: string; readonly why: string }
   /** An entry that only applies to the cluster that wrote the document. */

@@ -377,7 +377,8 @@ function withPreset(queue: Definition, fields: DefinitionFields): readonly Defin
   const settings = jobSettings({ vhost, name }, hasSettings ? fields.json('settings') : {});
   const implied = (definition: Definition) => ({ ...definition, isImplied: true }) as Definition;
   const warnings = unknownFields(fields.names, PRESET_FIELDS, queue.arguments);
-  return [implied(failedQueue), { ...queue, isForJobs: true, warnings }, hasSettings ? settings : implied(settings)];
+  const parameter = hasSettings ? ({ ...settings, isDeclared: true } as Definition) : implied(settings);
+  return [implied(failedQueue), { ...queue, isForJobs: true, warnings }, parameter];
 }
 
 function parseBinding(fields: DefinitionFields, context: Context): Definition {

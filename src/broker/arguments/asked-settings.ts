@@ -1,6 +1,7 @@
+import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import { INTEGERS } from '../../message/erlang-term.ts';
 import { type FieldTable, quantityOf } from '../../message/field-table.ts';
-import { TRACK_MS_MAX } from '../../queue/commands/limits.ts';
+import { ID_WINDOW_IDS_MAX, TRACK_MS_MAX } from '../../queue/commands/limits.ts';
 import {
   type DeadLetterTarget,
   type Deduplication,
@@ -21,14 +22,19 @@ const LIMIT_MAX = 2 ** 48 - 1;
 
 /** A header with the id of a message, or with the name of the header that contains it. */
 const ID_HEADER = 'x-deduplication-header';
-/** The default number of ids that a queue remembers. */
-const IDS_KNOWN = 100_000;
+
+/** The numbers of ids and of ended messages that a queue remembers by default in a cluster of this version. */
+const defaultCounts = (version: number) =>
+  version < VERSIONS.v2_0_0 ? { ids: 100_000, ends: 1_000_000 } : { ids: ID_WINDOW_IDS_MAX, ends: ID_WINDOW_IDS_MAX };
 
 /** Fields of `QueueConfig` that do not follow from the arguments. */
 type NonArgumentField = 'vhost' | 'name' | 'autoDelete' | 'exclusive' | 'revision' | 'delays';
 
 /** The settings that result from the arguments of a queue. They were checked when the queue was declared or the policy was set. */
-export function argumentSettings(queueArguments: FieldTable): Omit<QueueConfig, NonArgumentField> {
+export function argumentSettings(
+  queueArguments: FieldTable,
+  version = NEWEST_VERSION,
+): Omit<QueueConfig, NonArgumentField> {
   const singleActive = isSingleActive(queueArguments);
   if (isStream(queueArguments)) return { singleActive, stream: retentionOf(queueArguments) };
   return {
@@ -41,9 +47,9 @@ export function argumentSettings(queueArguments: FieldTable): Omit<QueueConfig, 
     retries: retriesOf(queueArguments),
     // With 0 all messages have the same priority.
     maxPriority: numberOf(queueArguments, 'x-max-priority') || undefined,
-    deduplication: deduplicationOf(queueArguments),
+    deduplication: deduplicationOf(queueArguments, version),
     history: historyOf(queueArguments),
-    track: trackOf(queueArguments),
+    track: trackOf(queueArguments, version),
     groupHeader: textOf(queueArguments, 'x-group-header'),
     groupConcurrency: groupConcurrencyOf(queueArguments),
     fairTurns: (hasMessageGroups(queueArguments) && textOf(queueArguments, 'x-group-turns') === 'fair') || undefined,
@@ -91,11 +97,11 @@ function deadLetterOf(queueArguments: FieldTable): DeadLetterTarget | undefined 
   return { exchange, routingKey: textOf(queueArguments, 'x-dead-letter-routing-key'), atMostOnce };
 }
 
-function deduplicationOf(queueArguments: FieldTable): Deduplication | undefined {
+function deduplicationOf(queueArguments: FieldTable, version: number): Deduplication | undefined {
   if (!flagOf(queueArguments, 'x-message-deduplication')) return undefined;
   const header = textOf(queueArguments, ID_HEADER) ?? ID_HEADER;
   const ms = numberOf(queueArguments, 'x-cache-ttl');
-  const idsMax = numberOf(queueArguments, 'x-cache-size') ?? IDS_KNOWN;
+  const idsMax = numberOf(queueArguments, 'x-cache-size') ?? defaultCounts(version).ids;
   return {
     header,
     window: ms === undefined ? undefined : { ms, idsMax },
@@ -115,14 +121,14 @@ function historyOf(queueArguments: FieldTable): Retention | undefined {
   return { maxAgeMs: age === undefined ? undefined : intervalMs(age), maxBytes, maxMessages };
 }
 
-/** The default number of ended messages that a queue remembers: about 40 MB on each replica. */
-const ENDS_KNOWN = 1_000_000;
-
-function trackOf(queueArguments: FieldTable): QueueConfig['track'] {
+function trackOf(queueArguments: FieldTable, version: number): QueueConfig['track'] {
   const time = textOf(queueArguments, 'x-track');
   const ms = time === undefined ? undefined : intervalMs(time);
   if (ms === undefined || ms < 1) return undefined;
-  return { ms: Math.min(ms, TRACK_MS_MAX), idsMax: numberOf(queueArguments, 'x-track-max') ?? ENDS_KNOWN };
+  return {
+    ms: Math.min(ms, TRACK_MS_MAX),
+    idsMax: numberOf(queueArguments, 'x-track-max') ?? defaultCounts(version).ends,
+  };
 }
 
 /** 1 is the default, so it is not stored. */

@@ -4,6 +4,7 @@ import {
   BURST_MAX,
   CIRCUIT_BREAKER_MAX,
   CIRCUIT_BREAKER_MIN,
+  EARLIER_IDS_MAX,
   GROUP_CONCURRENCY_MAX,
   ID_WINDOW_IDS_MAX,
   ID_WINDOW_MS_MAX,
@@ -32,11 +33,12 @@ const RATE = quantity(SLOW_RATE_MIN, RATE_MAX);
 const isRate = (value: unknown): boolean => typeof value === 'number' && value >= SLOW_RATE_MIN && value <= RATE_MAX;
 
 /**
- * Returns the policy key whose rate is below `RATE_MIN`, if the cluster's version does not support such slow rates yet. Otherwise returns
- * undefined. `valueAt` looks up the value of a policy key.
+ * Returns the policy key with a value that the cluster's version does not support yet: a rate below `RATE_MIN`, or a number of ids above
+ * `EARLIER_IDS_MAX`. Otherwise returns undefined. `valueAt` looks up the value of a policy key.
  */
-export const tooSlowRate = (valueAt: (key: string) => unknown, version: number): string | undefined =>
-  ['rate-limit', 'group-rate-limit'].find(key => version < VERSIONS.v1_1_0 && Number(valueAt(key)) < RATE_MIN);
+export const keyWithLaterValue = (valueAt: (key: string) => unknown, version: number): string | undefined =>
+  ['rate-limit', 'group-rate-limit'].find(key => version < VERSIONS.v1_1_0 && Number(valueAt(key)) < RATE_MIN) ??
+  ['cache-size', 'track-max'].find(key => version < VERSIONS.v2_0_0 && Number(valueAt(key)) > EARLIER_IDS_MAX);
 
 const TURNS = ['oldest', 'fair'];
 const isTurns = (value: unknown): boolean => TURNS.includes(value as string);
@@ -156,7 +158,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-cache-size',
     label: 'number of known ids',
     meaning:
-      'The maximum number of ids that the queue remembers for deduplication with `x-cache-ttl`, up to 10,000,000. The oldest is forgotten first. Default: 100,000.',
+      'The maximum number of ids that the queue remembers for deduplication with `x-cache-ttl`, up to 500,000,000. The oldest is forgotten first. Default: only the time limits them.',
     more: 'use/deduplication.md',
     value: integer(1, ID_WINDOW_IDS_MAX),
     queues: 'message',
@@ -333,7 +335,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     name: 'x-track-max',
     label: 'number of tracked ends',
     meaning:
-      'The maximum number of ended messages whose outcome the queue remembers with `x-track`, up to 10,000,000. The oldest is forgotten first. Default: 1,000,000.',
+      'The maximum number of ended messages whose outcome the queue remembers with `x-track`, up to 500,000,000. The oldest is forgotten first. Default: only the time and the budget for records limit them.',
     more: 'use/job-state.md',
     value: integer(1, ID_WINDOW_IDS_MAX),
     queues: 'queue',

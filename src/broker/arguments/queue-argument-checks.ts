@@ -9,7 +9,7 @@ import { checkKind, checkValues, describeObject, invalidArgument, kindOf } from 
 import { isName } from './argument-values.ts';
 import { acceptedSince, isAcceptedIn, isCheckedAlways, isKnownIn } from './earlier-arguments.ts';
 import { splitArguments } from './ignored-arguments.ts';
-import { tooSlowRate } from './own-queue-arguments.ts';
+import { keyWithLaterValue } from './own-queue-arguments.ts';
 import { PARTITIONS, whyNoPartitions } from './partition-arguments.ts';
 import { QUEUE_ARGUMENTS } from './queue-arguments.ts';
 import { QUEUE_TYPE, type QueueType, queueType } from './queue-type.ts';
@@ -33,16 +33,16 @@ export function checkQueueArguments(
     checkValues(declared, received, always) ??
     checkKind(declared, received, known, received) ??
     checkValues(declared, received, later) ??
-    checkSlowRates(received, version) ??
+    checkLaterValues(received, version) ??
     (version >= VERSIONS.parts ? checkPartitions(declared, received) : undefined) ??
     (version >= VERSIONS.deadLetters ? checkNames(declared, received) : undefined) ??
     checkOutcomes(declared, received, version)
   );
 }
 
-function checkSlowRates(received: FieldTable, version: number): BrokerError | undefined {
-  const slow = tooSlowRate(key => quantityOf(received.get(`x-${key}`)), version);
-  return slow === undefined ? undefined : notBeforeUpgrade(`this value of 'x-${slow}' is`);
+function checkLaterValues(received: FieldTable, version: number): BrokerError | undefined {
+  const later = keyWithLaterValue(key => quantityOf(received.get(`x-${key}`)), version);
+  return later === undefined ? undefined : notBeforeUpgrade(`this value of 'x-${later}' is`);
 }
 
 /** RabbitMQ has a text of its own for the wrong type of this argument. */

@@ -56,9 +56,9 @@ export class QueueSettings {
     return this.#parameters.version;
   }
 
-  /** The number of policy changes in the virtual host. */
-  revisionOf(vhost: string): number {
-    return this.#parameters.revisionOf(vhost);
+  /** Rises whenever the settings of the queue may have changed. */
+  revisionOf(queue: Pick<QueueRecord, 'vhost' | 'name'>): number {
+    return this.#parameters.revisionOf(queue);
   }
 
   of(queue: QueueRecord): QueueConfig {
@@ -82,7 +82,7 @@ export class QueueSettings {
   /** The settings of a deleted queue for its dead letters. Policies apply as if it still existed. */
   ofDeleted(config: QueueConfig): QueueConfig {
     const { vhost, name, revision = 0, deadLetter } = config;
-    if (deadLetter?.declared === undefined || this.revisionOf(vhost) === revision) return config;
+    if (deadLetter?.declared === undefined || this.revisionOf(config) === revision) return config;
     const asked = argumentSettings(
       this.policies.argumentsOf({ vhost, name, arguments: deadLetterArgumentsOf(deadLetter) }),
     );
@@ -155,8 +155,8 @@ export class QueueSettings {
 
   #configOf(queue: QueueRecord, effective: QueueRecord['arguments']): QueueConfig {
     const { vhost, name, autoDelete, exclusiveOwner } = queue;
-    const revision = this.revisionOf(vhost);
-    const { history, deadLetter, length, ...asked } = argumentSettings(effective);
+    const revision = this.revisionOf(queue);
+    const { history, deadLetter, length, ...asked } = argumentSettings(effective, this.#clusterVersion());
     // Shards of earlier versions do not know this field.
     const rateMax = this.#clusterVersion() >= VERSIONS.failureReasons ? this.rateMaxOf(queue) : undefined;
     const keepsFailed =

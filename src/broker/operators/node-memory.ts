@@ -69,8 +69,8 @@ export function surplusOfRecords({ use, recordBudget }: NodeMemory) {
   const bytes = recordBytesOf(use);
   if (bytes <= recordBudget * ABOVE_BUDGET) return undefined;
   return {
-    text: `has found ${mibText(bytes)} of job states, results and history entries, but its budget is ${mibText(recordBudget)}`,
-    next: 'they do not shrink to the budget by themselves: restart the node with more memory, or set a lower track-max or history-max-length in a policy, which deletes the oldest ones on all nodes; see docs/operate/capacity.md',
+    text: `has found ${mibText(bytes)} of job states, results, history entries and ids, but its budget is ${mibText(recordBudget)}`,
+    next: 'they do not shrink to the budget by themselves: restart the node with more memory, or set a lower track-max, history-max-length or cache-ttl in a policy, which deletes the oldest ones on all nodes; see docs/operate/capacity.md',
   };
 }
 

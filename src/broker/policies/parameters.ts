@@ -1,4 +1,5 @@
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
+import { queueOfFailed } from '../../message/failed-queue.ts';
 import type { Result } from '../port/broker.ts';
 import { invalid } from '../port/broker-error.ts';
 import { BUCKETS } from '../records/buckets.ts';
@@ -25,6 +26,12 @@ export interface ParameterObserver {
   beforePolicyChange(vhost: string): void;
 }
 
+/** A virtual host, or one of its queues. */
+export interface SettingsScope {
+  readonly vhost: string;
+  readonly name?: string;
+}
+
 /** The part that only reads. Group 0's machine alone makes changes. */
 export type ParametersView = Omit<
   Parameters,
@@ -40,6 +47,8 @@ export class Parameters {
   readonly #buckets: Map<string, Parameter>[] = Array.from({ length: BUCKETS }, () => new Map());
   readonly #policies = new Map<string, Map<string, Parameter>>();
   readonly #revisions = new Map<string, number>();
+  /** By virtual host and job queue: the changes of its job settings that `#revisions` does not count. */
+  readonly #jobRevisions = new Map<string, Map<string, number>>();
   /** Several services list all parameters after each change, so the list is kept in order. */
   readonly #sorted: Parameter[] = [];
   #version = 0;
@@ -67,9 +76,19 @@ export class Parameters {
     return this.#changes;
   }
 
-  /** The number of changes of policies in the virtual host. Settings of queues with a lower revision are outdated. */
-  revisionOf(vhost: string): number {
-    return this.#revisions.get(vhost) ?? 0;
+  /**
+   * Rises with each change that may concern the queue, or without a name, all queues of the virtual host. Settings with a lower revision
+   * are outdated. Job settings concern only their queue and its `NAME.failed`.
+   */
+  revisionOf({ vhost, name }: SettingsScope): number {
+    const own = (queue: string | undefined): number =>
+      queue === undefined ? 0 : (this.#jobRevisions.get(vhost)?.get(queue) ?? 0);
+    return (this.#revisions.get(vhost) ?? 0) + own(name) + own(name && queueOfFailed(name));
+  }
+
+  /** The part of the revisions that belongs to single job queues, in the same order on every replica. */
+  jobRevisionsIn(vhost: string): [name: string, revision: number][] {
+    return [...(this.#jobRevisions.get(vhost) ?? [])].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   get(key: ParameterKey): Parameter | undefined {
@@ -145,13 +164,14 @@ export class Parameters {
   /** Called when the virtual host has no parameters any more. */
   vhostRemoved(vhost: string): void {
     this.#revisions.delete(vhost);
+    this.#jobRevisions.delete(vhost);
     this.#version++;
   }
 
   /** Called when the settings of a queue have changed without a policy. */
   settingsChanged(vhost: string): void {
     this.#observer.beforePolicyChange(vhost);
-    this.#revisions.set(vhost, this.revisionOf(vhost) + 1);
+    this.#revisions.set(vhost, this.revisionOf({ vhost }) + 1);
     this.#version++;
   }
 
@@ -173,6 +193,7 @@ export class Parameters {
     for (const parameters of this.#buckets) parameters.clear();
     this.#policies.clear();
     this.#revisions.clear();
+    this.#jobRevisions.clear();
     this.#sorted.length = 0;
     this.#version++;
     this.#changes++;
@@ -184,8 +205,9 @@ export class Parameters {
     this.#changes++;
   }
 
-  restoreRevision(vhost: string, revision: number): void {
-    this.#revisions.set(vhost, revision);
+  restoreRevision({ vhost, name }: SettingsScope, revision: number): void {
+    if (name === undefined) this.#revisions.set(vhost, revision);
+    else this.#jobRevisions.getOrInsertComputed(vhost, () => new Map()).set(name, revision);
     this.#version++;
   }
 
@@ -211,7 +233,21 @@ export class Parameters {
   #beforeChange(key: ParameterKey, after?: Parameter): void {
     this.#changes++;
     this.#observer.beforeParameterChange(parameterBucket(key), this.get(key), after);
-    if (this.#isPolicy(key) || this.#isOfQueue(key)) this.settingsChanged(key.vhost!);
+    if (!this.#isPolicy(key) && !this.#isOfQueue(key)) return;
+    if (key.component !== JOB_SETTINGS || this.clusterVersion < VERSIONS.v2_0_0) this.settingsChanged(key.vhost!);
+    else this.#jobSettingsChanged(key.vhost!, key.name, after === undefined);
+  }
+
+  /** The virtual host takes over the count of removed settings, so that no revision falls. */
+  #jobSettingsChanged(vhost: string, name: string, areRemoved: boolean): void {
+    this.#observer.beforePolicyChange(vhost);
+    const revisions = this.#jobRevisions.getOrInsertComputed(vhost, () => new Map());
+    const own = (revisions.get(name) ?? 0) + 1;
+    if (areRemoved) {
+      revisions.delete(name);
+      this.#revisions.set(vhost, this.revisionOf({ vhost }) + own);
+    } else revisions.set(name, own);
+    this.#version++;
   }
 
   #add(parameter: Parameter): void {

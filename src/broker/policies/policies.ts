@@ -123,7 +123,7 @@ export class Policies {
     const stored = parameter && parseJson(parameter.value);
     // Earlier releases stored any value in this component.
     if (stored === undefined || jobSettingsFault(stored) !== undefined) return matched;
-    return { ...matched, jobs: jobSettingsOf(queue, stored as JsonObject, matched) };
+    return { ...matched, jobs: jobSettingsOf(queue, stored as JsonObject, matched, this.#parameters.clusterVersion) };
   }
 
   /** Keeps the policies from deleting jobs, if the queue is a job queue or its `NAME.failed`. */

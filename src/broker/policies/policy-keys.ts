@@ -2,7 +2,7 @@ import { EMPTY_TABLE, type FieldValue } from '../../message/field-table.ts';
 import type { PolicyRole, QueueArgument } from '../arguments/argument.ts';
 import { isName } from '../arguments/argument-values.ts';
 import { inPoliciesSince } from '../arguments/earlier-arguments.ts';
-import { tooSlowRate } from '../arguments/own-queue-arguments.ts';
+import { keyWithLaterValue } from '../arguments/own-queue-arguments.ts';
 import { QUEUE_ARGUMENTS } from '../arguments/queue-arguments.ts';
 import type { QueueType } from '../arguments/queue-type.ts';
 import { type JsonObject, type JsonValue, jsonText } from './json-value.ts';
@@ -78,7 +78,7 @@ export const unsupportedKey = (definition: JsonObject, version: number): string 
   Object.keys(definition).find(key => {
     const { precedence, argument } = POLICY_KEYS.get(key) ?? {};
     return precedence !== undefined && argument !== undefined && inPoliciesSince(argument) > version;
-  }) ?? tooSlowRate(key => definition[key], version);
+  }) ?? keyWithLaterValue(key => definition[key], version);
 
 /** The key of an argument in policies. Undefined if policies cannot contain it. */
 export function policyKeyOf({ name, policy }: QueueArgument): string | undefined {

@@ -31,9 +31,8 @@ import { WORK, Worker, type WorkOptions } from './worker.ts';
 /** The options of one job, such as its id and its delay, for `Jobs.publish`. */
 export interface JobOptions extends Pick<PublishOptions, 'headers' | 'signal'>, RetryRules {
   /**
-   * The job's id, for its state and for deduplication. A job is dropped as a duplicate if one with the same id is still waiting, or was
-   * published less than the queue's `cacheTtlMs` ago and is among its last `cacheSize` ids (by default a day, and 100,000).
-   * Default: a random UUID.
+   * The job's id, for its state and for deduplication. A job is dropped as a duplicate if one with the same id still waits or runs, or
+   * was published less than the queue's `cacheTtlMs` ago (by default a day). Default: a random UUID, which is not remembered for that.
    */
   readonly id?: string;
   /**
@@ -202,18 +201,15 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     const headers = this.#headersOf(given);
     const { name } = this.queue;
     let isDuplicate = false;
-    const onDuplicate = (isLate: boolean): void => {
+    const onDuplicate = (): void => {
       isDuplicate = true;
-      if (isLate)
-        this.#broker.link.notices.warn(
-          `queue '${name}' has not stored job '${id}': an earlier job with this id still waits`,
-        );
     };
     const timestamp = new Date();
     const all = { messageId: id, type, timestamp, headers, contentType: JSON_TYPE, delayMs, group, priority, signal };
     const isTold = isKeyed || given.id !== undefined;
+    const idKind = isKeyed ? 'key' : isTold ? undefined : 'generated';
     const send = (): Promise<void> =>
-      this.#broker.publish('', name, body, all as PublishOptions, isTold ? onDuplicate : undefined, isKeyed);
+      this.#broker.publish('', name, body, all as PublishOptions, isTold ? onDuplicate : undefined, idKind);
     const { otel } = this.#broker;
     const traced = otel ? () => inSpan(otel, 'send', { queue: this.queue.name, id, headers }, send) : send;
     if (this.#schema === undefined) await traced();

@@ -216,7 +216,7 @@ export class MetadataPages {
     const vhosts = single(MetadataPageKind.vhosts);
     const counters = this.#readCluster(single(MetadataPageKind.cluster));
     const vhostNames = Array.from({ length: vhosts.u32() }, () => vhosts.string());
-    while (vhosts.remaining > 0) parameters.restoreRevision(vhosts.string(), vhosts.u48());
+    readRevisions(vhosts, parameters);
     topology.restore({ vhosts: vhostNames, ...records, counters });
   }
 
@@ -340,13 +340,30 @@ const KIND_NAMES = {
   [MetadataPageKind.bindings]: 'bindings',
 } as const satisfies Record<number, RecordKind>;
 
-/** Writes the names of all vhosts, then those of vhosts with a policy revision, each with that revision. */
+/** Stands for the revision of a vhost, which is never stored as 0, if the name and the revision of a job queue follow. */
+const OF_JOB_QUEUE = 0;
+
+function readRevisions(from: ByteReader, parameters: Parameters): void {
+  while (from.remaining > 0) {
+    const [vhost, revision] = [from.string(), from.u48()];
+    if (revision === OF_JOB_QUEUE) parameters.restoreRevision({ vhost, name: from.string() }, from.u48());
+    else parameters.restoreRevision({ vhost }, revision);
+  }
+}
+
+/** Writes the names of all vhosts, then the revisions of vhosts and job queues, each after the name of its vhost. */
 function encodeVhosts(out: ByteWriter, { topology, parameters }: MetadataState): void {
   const vhosts = topology.vhosts();
   out.u32(vhosts.length);
   for (const vhost of vhosts) out.string(vhost);
   for (const vhost of vhosts) {
-    const revision = parameters.revisionOf(vhost);
+    for (const [name, own] of parameters.jobRevisionsIn(vhost)) {
+      out.string(vhost);
+      out.u48(OF_JOB_QUEUE);
+      out.string(name);
+      out.u48(own);
+    }
+    const revision = parameters.revisionOf({ vhost });
     if (revision === 0) continue;
     out.string(vhost);
     out.u48(revision);

@@ -9,7 +9,7 @@ export const settingsSource = (machine: () => Pick<MetadataMachine, 'topology' |
   newerThan: (revision, id) => {
     const { topology, settings } = machine();
     const queue = topology.queueById(id);
-    return queue && settings.revisionOf(queue.vhost) > revision ? settings.of(queue) : undefined;
+    return queue && settings.revisionOf(queue) > revision ? settings.of(queue) : undefined;
   },
   ofDeleted: config => machine().settings.ofDeleted(config),
 });

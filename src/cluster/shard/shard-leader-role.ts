@@ -229,7 +229,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   }
 
   /** Called when the memory of a replica is full. */
-  dropRecords(command: CommandOf<'drop-records'>): void {
+  limitRecords(command: CommandOf<'drop-records' | 'refuse-ids'>): void {
     if (this.#isServing) this.#propose(out => writeCommand(out, command));
   }
 

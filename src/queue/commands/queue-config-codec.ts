@@ -5,6 +5,7 @@ import {
   BURST_MAX,
   CIRCUIT_BREAKER_MAX,
   CIRCUIT_BREAKER_MIN,
+  EARLIER_IDS_MAX,
   GROUP_CONCURRENCY_MAX,
   ID_WINDOW_IDS_MAX,
   ID_WINDOW_MS_MAX,
@@ -293,7 +294,7 @@ function historyOf({ history, historyAgeMs, historyBytes, historyMessages }: Fie
   return history ? { maxAgeMs: historyAgeMs, maxBytes: historyBytes, maxMessages: historyMessages } : undefined;
 }
 
-function trackOf({ trackMs, trackMax = ID_WINDOW_IDS_MAX }: Fields): IdWindowLimits | undefined {
+function trackOf({ trackMs, trackMax = EARLIER_IDS_MAX }: Fields): IdWindowLimits | undefined {
   return trackMs === undefined ? undefined : { ms: trackMs, idsMax: trackMax };
 }
 
@@ -302,7 +303,7 @@ function rateOf({ rateThousandths, rateStepMs, burst = 1 }: Fields): DeliveryRat
 }
 
 function deduplicationOf(fields: Fields): Deduplication | undefined {
-  const { idHeader: header, idsMs: ms, idsMax = ID_WINDOW_IDS_MAX, isLastKept, delayMaxMs } = fields;
+  const { idHeader: header, idsMs: ms, idsMax = EARLIER_IDS_MAX, isLastKept, delayMaxMs } = fields;
   if (header === undefined) return undefined;
   return { header, window: ms === undefined ? undefined : { ms, idsMax }, isLastKept, delayMaxMs };
 }

@@ -9,7 +9,7 @@ const FIRST_CAPACITY = 16;
 
 /**
  * Ids that a queue has had, in the order of their arrival, with their times: 20 bytes each. A copy reads the same columns, until an
- * id is overwritten.
+ * id is overwritten. An id that is free again before its time has a negative sign in its time.
  */
 export class IdPage extends StatePage {
   readonly queue: QueueId;
@@ -35,7 +35,7 @@ export class IdPage extends StatePage {
 
   /** When the last id arrived. Requires `count` above 0. */
   get lastMs(): number {
-    return this.#times[this.count - 1]!;
+    return this.timeAt(this.count - 1);
   }
 
   get memoryBytes(): number {
@@ -47,30 +47,34 @@ export class IdPage extends StatePage {
   }
 
   timeAt(slot: number): number {
-    return this.#times[slot]!;
+    return Math.abs(this.#times[slot]!);
+  }
+
+  isFreeAt(slot: number): boolean {
+    return 1 / this.#times[slot]! < 0;
   }
 
   append(id: Digest, timeMs: number): void {
-    if (this.count === this.#times.length) this.#grow();
+    if (this.count === this.#times.length) this.#grow(2 * this.count);
     this.#words.set(id, this.count * 3);
     this.#times[this.count++] = timeMs;
   }
 
-  overwrite(slot: number, id: Digest, timeMs: number): void {
+  overwrite(slot: number, id: Digest, timeMs: number, isFree: boolean): void {
     if (this.#isShared) {
       this.#words = this.#words.slice();
       this.#times = this.#times.slice();
       this.#isShared = false;
     }
     for (let word = 0; word < 3; word++) this.#words[slot * 3 + word] = id[word]!;
-    this.#times[slot] = timeMs;
+    this.#times[slot] = isFree ? -timeMs : timeMs;
   }
 
-  #grow(): void {
+  #grow(capacity: number): void {
     const [words, times] = [this.#words, this.#times];
-    this.#words = new Uint32Array(words.length * 2);
+    this.#words = new Uint32Array(capacity * 3);
     this.#words.set(words);
-    this.#times = new Float64Array(times.length * 2);
+    this.#times = new Float64Array(capacity);
     this.#times.set(times);
   }
 
@@ -92,7 +96,7 @@ export class IdPage extends StatePage {
     out.u16(this.count);
     for (let slot = 0; slot < this.count; slot++) {
       for (let word = 0; word < 3; word++) out.u32(this.wordAt(slot, word));
-      out.f64(this.timeAt(slot));
+      out.f64(this.#times[slot]!);
     }
   }
 
@@ -101,8 +105,11 @@ export class IdPage extends StatePage {
   }
 
   protected read(from: ByteReader): this {
-    for (let count = from.u16(); count > 0; count--) {
-      this.append([from.u32(), from.u32(), from.u32()], from.f64());
+    this.count = from.u16();
+    if (this.count > FIRST_CAPACITY) this.#grow(2 ** Math.ceil(Math.log2(this.count)));
+    for (let slot = 0; slot < this.count; slot++) {
+      for (let word = 0; word < 3; word++) this.#words[slot * 3 + word] = from.u32();
+      this.#times[slot] = from.f64();
     }
     return this;
   }

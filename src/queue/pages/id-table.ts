@@ -15,10 +15,13 @@ const FIRST_SLOTS = 8;
 /** The maximum share of slots in use. */
 const LOAD_MAX = 0.75;
 /** A table with more than `SLOTS_KEPT` slots is halved when less than this share is in use. */
-const LOAD_MIN = 0.25;
+const LOAD_MIN = 0.35;
 const SLOTS_KEPT = 128;
 /** A slot also contains the id's last word modulo this number. Most other ids are skipped without reading the store. */
-const TAGS = 32;
+const TAGS = 8;
+/** The number of places that slots of 32 bits can name. */
+export const SMALL_PLACES = 2 ** 32 / TAGS - 1;
+const TABLES = 256;
 
 /**
  * Finds ids in a store that has millions of them. The first byte of an id selects one of 256 hash tables with open addressing and linear
@@ -36,6 +39,12 @@ export class IdTable {
   constructor(store: IdStore, newSlots: (count: number) => Slots) {
     this.#store = store;
     this.#newSlots = newSlots;
+  }
+
+  /** Gives an empty table the size for this number of ids, so that it does not grow step by step. */
+  reserve(count: number): void {
+    const slots = 2 ** Math.ceil(Math.log2(count / TABLES / LOAD_MAX));
+    if (slots > SLOTS_KEPT) for (let number = 0; number < TABLES; number++) this.#resize(number, slots);
   }
 
   find(id: Digest): number {

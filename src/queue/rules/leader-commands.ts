@@ -3,6 +3,7 @@ import type { Incarnation, NodeId } from '../../lib/ids.ts';
 import type { Command, CommandOf } from '../commands/command-table.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { dropUpload } from './arriving/enqueue.ts';
+import { refuseIds } from './arriving/refused-ids.ts';
 import { deliveredLate } from './delivering/pace.ts';
 import { raiseVersion } from './earlier/raise-version.ts';
 import { deadLettersDone, setDeadLettersAside } from './leaving/dead-letters.ts';
@@ -78,6 +79,9 @@ export function applyLeaderCommand(state: ShardState, command: Command, end: num
       return;
     case 'drop-records':
       dropRecords(state, command);
+      return;
+    case 'refuse-ids':
+      refuseIds(state, command);
       return;
     case 'drop-lost':
       endLeases(state, command.queue);

@@ -5,7 +5,7 @@ import type { IdWindowLimits } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { PageTracker } from '../pages/checkpoint-pages.ts';
 import type { IdPage } from '../pages/id-page.ts';
-import { type IdStore, IdTable, NOT_FOUND } from '../pages/id-table.ts';
+import { type IdStore, IdTable, NOT_FOUND, SMALL_PLACES } from '../pages/id-table.ts';
 
 export interface KnownIdPage {
   readonly ids: readonly KnownId[];
@@ -13,8 +13,8 @@ export interface KnownIdPage {
   readonly next: number | undefined;
 }
 
-/** The size of the ring of pages: more than a queue may have at once. The ids in them fit into an `IdTable` of 32 bits. */
-const RING_PAGES = 4_096;
+/** The table names places modulo this number of pages, which is more than a queue may have at once (`ID_WINDOW_IDS_MAX`). */
+const RING_PAGES = Math.floor(SMALL_PLACES / IDS_PER_PAGE);
 const RING_SLOTS = RING_PAGES * IDS_PER_PAGE;
 
 /**
@@ -23,10 +23,10 @@ const RING_SLOTS = RING_PAGES * IDS_PER_PAGE;
  */
 export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   readonly #newPage: (number: number) => Kind;
-  /** Pages by number, in a ring. */
-  readonly #ring: (Kind | undefined)[] = [];
-  /** For each page of the ring, by slot: how many ids earlier the same id has arrived. Undefined: it had not. */
-  readonly #distances: (number[] | undefined)[] = [];
+  /** From `#first` to `#last`. */
+  readonly #pages: Kind[];
+  /** By the number of a page, and by slot: how many ids earlier the same id has arrived. Undefined: it had not. */
+  readonly #distances = new Map<number, number[]>();
   #first: Kind;
   #last: Kind;
   readonly #table = new IdTable(this, count => new Uint32Array(count));
@@ -36,8 +36,9 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     this.#newPage = newPage;
     this.#first = pages[0] ?? newPage(0);
     this.#last = pages.at(-1) ?? this.#first;
-    for (const page of pages.length === 0 ? [this.#first] : pages) {
-      this.#ring[page.number % RING_PAGES] = page;
+    this.#pages = pages.length === 0 ? [this.#first] : [...pages];
+    this.#table.reserve(this.end - this.start);
+    for (const page of pages) {
       for (let slot = 0; slot < page.count; slot++) this.#index(idAt(page, slot), page, slot);
     }
   }
@@ -47,7 +48,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   }
 
   idWordAt(place: number, word: number): number {
-    return this.#ring[Math.floor(place / IDS_PER_PAGE)]!.wordAt(place % IDS_PER_PAGE, word);
+    return this.#pageInRing(place).wordAt(place % IDS_PER_PAGE, word);
   }
 
   knows(id: Digest, nowMs: number, limits: IdWindowLimits): boolean {
@@ -62,10 +63,19 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   ): { readonly page: Kind; readonly slot: number } | undefined {
     const place = this.#table.find(id);
     if (place === NOT_FOUND) return undefined;
-    const page = this.#ring[Math.floor(place / IDS_PER_PAGE)]!;
+    const page = this.#pageInRing(place);
     const slot = place % IDS_PER_PAGE;
     const isKnown = page.timeAt(slot) + ms > nowMs && page.number * IDS_PER_PAGE + slot >= this.end - idsMax;
-    return isKnown ? { page, slot } : undefined;
+    return isKnown && !page.isFreeAt(slot) ? { page, slot } : undefined;
+  }
+
+  /** Forgets one id before its time. */
+  free(tracker: PageTracker, id: Digest, nowMs: number, limits: IdWindowLimits): void {
+    const found = this.find(id, nowMs, limits);
+    if (found === undefined) return;
+    const { page, slot } = found;
+    tracker.touch(page);
+    page.overwrite(slot, id, page.timeAt(slot), true);
   }
 
   /** All places of an id that is known, the last one first. */
@@ -78,7 +88,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     while (found !== undefined && found.page.timeAt(found.slot) + limits.ms > nowMs) {
       yield found;
       const { page, slot } = found;
-      const at = page.number * IDS_PER_PAGE + slot - (this.#distances[page.number % RING_PAGES]?.[slot] ?? Infinity);
+      const at = page.number * IDS_PER_PAGE + slot - (this.#distances.get(page.number)?.[slot] ?? Infinity);
       if (at < this.#first.number * IDS_PER_PAGE) return;
       found = { page: this.#pageOf(Math.floor(at / IDS_PER_PAGE)), slot: at % IDS_PER_PAGE };
     }
@@ -111,18 +121,18 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     let to = this.end - 1;
     for (const { digest, cameMs } of added.reverse()) {
       for (; from >= this.start && this.timeAt(from) >= cameMs; from--) {
-        const moved = idAt(this.#pageOf(Math.floor(from / IDS_PER_PAGE)), from % IDS_PER_PAGE);
-        this.#overwrite(tracker, to--, moved, this.timeAt(from));
+        const [page, slot] = [this.#pageOf(Math.floor(from / IDS_PER_PAGE)), from % IDS_PER_PAGE];
+        this.#overwrite(tracker, to--, idAt(page, slot), page.timeAt(slot), page.isFreeAt(slot));
       }
       this.#overwrite(tracker, to--, digest, Math.min(cameMs, nowMs));
     }
     while (this.hasOldPage(nowMs, limits)) this.dropFirstPage(tracker);
   }
 
-  #overwrite(tracker: PageTracker, at: number, id: Digest, timeMs: number): void {
+  #overwrite(tracker: PageTracker, at: number, id: Digest, timeMs: number, isFree = false): void {
     const page = this.#pageOf(Math.floor(at / IDS_PER_PAGE));
     tracker.touch(page);
-    page.overwrite(at % IDS_PER_PAGE, id, timeMs);
+    page.overwrite(at % IDS_PER_PAGE, id, timeMs, isFree);
     const place = at % RING_SLOTS;
     const before = this.#table.set(id, place);
     // The table has the last place of an id that has several.
@@ -141,7 +151,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     for (const { at, page, slot } of this.from(from, limits)) {
       if (seen++ === REMEMBERED_MAX) return { ids, next: at };
       const cameMs = page.timeAt(slot);
-      if (cameMs + limits.ms > nowMs) ids.push({ digest: idAt(page, slot), cameMs });
+      if (cameMs + limits.ms > nowMs && !page.isFreeAt(slot)) ids.push({ digest: idAt(page, slot), cameMs });
     }
     return { ids, next: undefined };
   }
@@ -181,7 +191,9 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     this.#addPage();
     tracker.touch(this.#last);
     this.#table.clear();
-    while (this.#first !== this.#last) this.#removeFirst(tracker);
+    for (const page of this.#pages.splice(0, this.#pages.length - 1)) tracker.remove(page);
+    this.#distances.clear();
+    this.#first = this.#last;
   }
 
   /** Called when the queue is deleted. */
@@ -191,8 +203,8 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
 
   get memoryBytes(): number {
     let bytes = this.#table.memoryBytes;
-    for (const page of this.pages())
-      bytes += page.memoryBytes + 8 * (this.#distances[page.number % RING_PAGES]?.length ?? 0);
+    for (const page of this.#pages) bytes += page.memoryBytes;
+    for (const distances of this.#distances.values()) bytes += 8 * distances.length;
     return bytes;
   }
 
@@ -215,9 +227,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     const place = ringSlotOf(page, slot);
     const before = this.#table.set(id, place);
     if (before === NOT_FOUND) return;
-    const distances = this.#distances[page.number % RING_PAGES] ?? [];
-    distances[slot] = (place - before + RING_SLOTS) % RING_SLOTS;
-    this.#distances[page.number % RING_PAGES] = distances;
+    this.#distances.getOrInsertComputed(page.number, () => [])[slot] = (place - before + RING_SLOTS) % RING_SLOTS;
   }
 
   /** Whether no id of the first page counts any more, and another page follows. */
@@ -229,7 +239,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
 
   #addPage(): void {
     const page = this.#newPage(this.#last.number + 1);
-    this.#ring[page.number % RING_PAGES] = page;
+    this.#pages.push(page);
     this.#last = page;
   }
 
@@ -237,19 +247,19 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   dropFirstPage(tracker: PageTracker): void {
     const page = this.#first;
     for (let slot = 0; slot < page.count; slot++) this.#table.remove(idAt(page, slot), ringSlotOf(page, slot));
-    this.#removeFirst(tracker);
-  }
-
-  #removeFirst(tracker: PageTracker): void {
-    const { number } = this.#first;
-    tracker.remove(this.#first);
-    this.#ring[number % RING_PAGES] = undefined;
-    this.#distances[number % RING_PAGES] = undefined;
-    this.#first = this.#pageOf(number + 1);
+    tracker.remove(page);
+    this.#distances.delete(page.number);
+    this.#pages.shift();
+    this.#first = this.#pages[0]!;
   }
 
   #pageOf(number: number): Kind {
-    return this.#ring[number % RING_PAGES]!;
+    return this.#pages[number - this.#first.number]!;
+  }
+
+  #pageInRing(place: number): Kind {
+    const at = Math.floor(place / IDS_PER_PAGE) - (this.#first.number % RING_PAGES);
+    return this.#pages[at < 0 ? at + RING_PAGES : at]!;
   }
 }
 

@@ -4,6 +4,7 @@ import { BUNDLE_SIZES } from '../commands/limits.ts';
 import type { IdWindowLimits } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { BUNDLE_ROW_BYTES } from '../pages/bundle-rows.ts';
+import { refusesIds } from '../rules/arriving/refused-ids.ts';
 import { firstExpiryMs } from '../rules/next-deadline.ts';
 import { arrivalMs } from '../rules/remembering/history-copies.ts';
 import type { IdWindow } from '../state/id-window.ts';
@@ -31,6 +32,9 @@ export interface Kept {
   readonly perMs: number;
   /** How far back the entries reach, if some were dropped for lack of memory within `wantedMs`. */
   readonly cutToMs: number | undefined;
+  /** Of ids: whether the queue refuses new ones for lack of memory, and the time from the first one to the last one. */
+  readonly isRefused?: boolean;
+  readonly keptMs?: number;
 }
 
 export interface KeptPast {
@@ -53,7 +57,10 @@ function* keptBy(state: ShardState, queue: QueueState, nowMs: number): Generator
     return { kind, ...entries, cutToMs: isCut ? nowMs - cutMs : undefined };
   };
   const window = config.deduplication?.window;
-  if (window && idWindow) yield kept('ids', ofWindow(idWindow, window, nowMs));
+  if (window && idWindow) {
+    const keptMs = Math.max(0, idWindow.lastMs - (idWindow.oldestMs(nowMs, window) ?? nowMs));
+    yield kept('ids', { ...ofWindow(idWindow, window, nowMs), isRefused: refusesIds(queue, nowMs), keptMs });
+  }
   if (queue.isStream) yield kept('streams', ofStream(queue, nowMs));
   if (history) yield kept('histories', ofStream(history, nowMs), isCutForMemory(queue) ? memoryCutMs(queue) : 0);
   if (config.track === undefined || tracking === undefined) return;

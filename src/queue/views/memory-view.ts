@@ -9,7 +9,7 @@ import type { IdWindow } from '../state/id-window.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
-/** The things that queues keep in the memory of each replica. `ids` are those for deduplication, and the marks of cancelled jobs. */
+/** The things that queues keep in the memory of each replica. `ids` are those that a queue remembers for `x-cache-ttl`, and the marks of cancelled jobs. */
 export const MEMORY_KINDS = ['messages', 'streams', 'histories', 'states', 'results', 'ids'] as const;
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
 /** In bytes. */
@@ -21,8 +21,9 @@ export interface QueueMemory extends MemoryUse {
   readonly name: string;
 }
 
-export const recordBytesOf = ({ histories, states, results }: MemoryUse): number => histories + states + results;
-export const bytesOf = (use: MemoryUse): number => use.messages + use.streams + use.ids + recordBytesOf(use);
+export const recordBytesOf = ({ histories, states, results, ids }: MemoryUse): number =>
+  histories + states + results + ids;
+export const bytesOf = (use: MemoryUse): number => use.messages + use.streams + recordBytesOf(use);
 
 /** The memory of each queue that keeps something. It is the size of the columns and tables, which grow with the number of messages. */
 export function* queueMemories(state: ShardState): Generator<QueueMemory> {
@@ -39,12 +40,12 @@ export function memoryOf(state: ShardState, queue: QueueState): QueueMemory {
     id,
     vhost: config.vhost,
     name: config.name,
-    messages: isStream ? 0 : messages.memoryBytes + (tracking?.living.memoryBytes ?? 0),
+    messages: isStream ? 0 : messages.memoryBytes + (tracking?.living.memoryBytes ?? 0) + (queuedIds?.memoryBytes ?? 0),
     streams: isStream ? messages.memoryBytes : 0,
     histories: listBytes(history),
     states: windowBytes(tracking?.ends) + windowBytes(tracking?.attempts),
     results: listBytes(results) + piecesBytes(results),
-    ids: windowBytes(idWindow) + windowBytes(tracking?.cancels) + (queuedIds?.memoryBytes ?? 0),
+    ids: windowBytes(idWindow) + windowBytes(tracking?.cancels),
   };
 }
 

@@ -12,12 +12,12 @@ import { messageIdOf } from '../../../message/properties.ts';
 import { isEncodedRetry } from '../../../message/published-retry.ts';
 import { BRIDGE_EXCHANGE } from '../../../message/shovel-tags.ts';
 import type { Publish } from '../../port/broker.ts';
-import { publishIdsOf } from './publish-ids.ts';
+import { MESSAGE_ID, publishIdsOf } from './publish-ids.ts';
 import type { RoutePlan } from './targets.ts';
 
 /** Finds the `JobFields` of a message. The usual job has only ids, and its headers are not decoded for the other fields. */
 
-type Arriving = Pick<Publish, 'exchange' | 'properties' | 'headers' | 'origin' | 'isKeyed'>;
+type Arriving = Pick<Publish, 'exchange' | 'properties' | 'headers' | 'origin' | 'isKeyed' | 'isIdGenerated'>;
 
 const NONE: JobFields = {};
 const ENCODED_DEATHS = encodedName(DEATHS);
@@ -36,7 +36,8 @@ export function retryStageOf(properties: Uint8Array): JobStage | undefined {
 /** The ids of a message and its stage. Without `given`, the message id shows whether it is a retry. */
 function idsAndStage(message: Omit<Arriving, 'exchange'>, plan: RoutePlan, given: JobStage | undefined): JobFields {
   const stage = plan.knowsRetries ? (given ?? retryStageOf(message.properties)) : undefined;
-  const ids = publishIdsOf(message, message.properties, plan.idHeaders) ?? (stage && []);
+  const headers = message.isIdGenerated ? plan.idHeaders.filter(header => header !== MESSAGE_ID) : plan.idHeaders;
+  const ids = publishIdsOf(message, message.properties, headers) ?? (stage && []);
   return ids === undefined ? NONE : { ids, stage };
 }
 

@@ -1,6 +1,6 @@
 import type { MessageGroup } from '../../../message/message-block.ts';
 import { narrowGroup } from '../../../queue/commands/group-number.ts';
-import type { Publish, PublishEnd, PublishResult } from '../../port/broker.ts';
+import { isRefusal, type Publish, type PublishEnd, type PublishResult } from '../../port/broker.ts';
 import type { BrokerError } from '../../port/broker-error.ts';
 import { HASHED_PROPERTIES } from '../../port/routable.ts';
 
@@ -77,9 +77,9 @@ export class MessageGroupOrder {
     const { number } = publish.producerSequence!;
     const result = this.#deps.publish(publish, end => {
       line.inFlight--;
-      if (end === 'refused') this.#refuse(line, number);
+      if (isRefusal(end)) this.#refuse(line, number);
       ended?.(end);
-      this.#sendWaiting(key, line, end === 'refused');
+      this.#sendWaiting(key, line, isRefusal(end));
     });
     if (result === 'routed') line.inFlight++;
     if (typeof result === 'object' && result.code === 'unavailable') this.#refuse(line, number);

@@ -9,7 +9,7 @@ import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
 import type { Routable } from '../../port/routable.ts';
 
 /** The name of a property. In protocols without it, a header can have this name. */
-const MESSAGE_ID = 'message-id';
+export const MESSAGE_ID = 'message-id';
 
 /** The headers in which these queues look for ids of messages. */
 export function idHeadersOf(configs: readonly QueueConfig[]): readonly string[] {

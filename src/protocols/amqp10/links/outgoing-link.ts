@@ -3,6 +3,7 @@ import {
   type ConsumerHandle,
   type Delivery,
   type HeldDelivery,
+  isRefusal,
   NOTES_BYTES_MAX,
 } from '../../../broker/port/broker.ts';
 import { ReusedPublish } from '../../../broker/port/reused-publish.ts';
@@ -142,7 +143,7 @@ export class OutgoingLink implements Link {
       return;
     }
     const result = this.#host.broker.publish(publish, end => {
-      if (end === 'refused' && !this.#isClosing) this.#host.detach(handle, NO_ROOM);
+      if (isRefusal(end) && !this.#isClosing) this.#host.detach(handle, NO_ROOM);
     });
     if (typeof result !== 'string') this.#host.detach(handle, fromBrokerError(result));
   }

@@ -1,3 +1,4 @@
+import { idForecastText, idShortageAdvice } from '../../../broker/operators/id-forecast.ts';
 import { GIVEN_STANDINGS } from '../../../broker/operators/member-row.ts';
 import { standbyState } from '../../../broker/operators/standby-row.ts';
 import { orRefuse } from '../requests/broker-session.ts';
@@ -34,9 +35,13 @@ const changeMember = action(
   fields({ standing: oneOf(...GIVEN_STANDINGS) }),
 );
 
-const finishUpgrade = action('administrator', async ({ management }: Call) =>
-  ok({ version: orRefuse(await management.work.finishUpgrade()) }),
-);
+const finishUpgrade = action('administrator', async ({ management }: Call) => {
+  const version = orRefuse(await management.work.finishUpgrade());
+  const forecasts = (await management.lists.idForecasts()).map(one =>
+    [idForecastText(one), ...(one.shortage ? [idShortageAdvice(one.shortage)] : [])].join('; '),
+  );
+  return ok({ version, id_forecasts: forecasts });
+});
 
 const recoverShard = action(
   'administrator',

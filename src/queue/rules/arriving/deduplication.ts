@@ -12,6 +12,7 @@ import { QueuedIds } from '../../state/queued-ids.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { isRetryOfNewLife } from '../remembering/published-retries.ts';
 import { takeTurnOf } from '../waiting/waiting.ts';
+import { holdId, holdsIds, isIdPurged } from './held-ids.ts';
 
 /** The id of the arriving message in the header that the queue uses. */
 export const idOf = ({ arriving: { ids } }: ShardState, { header }: Deduplication): Digest | undefined =>
@@ -32,9 +33,8 @@ export function isKnown(state: ShardState, queue: QueueState): boolean {
   const { window } = deduplication!;
   if (window === undefined) return queue.queuedIds?.knows(id) === true;
   const known = queue.idWindow?.find(id, state.timeMs, window);
-  return (
-    known !== undefined && !isKeyed(state, queue) && !isRetryOfNewLife(state, queue, known.page.timeAt(known.slot))
-  );
+  if (known === undefined || isKeyed(state, queue) || isIdPurged(state, queue, id)) return false;
+  return !isRetryOfNewLife(state, queue, known.page.timeAt(known.slot));
 }
 
 /**
@@ -76,11 +76,13 @@ export function rememberId(state: ShardState, queue: QueueState, position: numbe
   if (id === undefined) return;
   const { isMoved, publishedMs } = state.arriving;
   const isOrdered = state.version >= VERSIONS.storedAgain && keepsLast(config);
-  if (isNew && isMoved && !isOrdered && isKnown(state, queue)) {
-    if (state.version >= VERSIONS.passedIds) passId(state, queue, id, position);
+  const { window } = deduplication!;
+  const comesAgain = isNew && isMoved && !isOrdered && isKnown(state, queue);
+  if (holdsIds(state, queue) && !isKeyed(state, queue)) holdId(state, queue, id, position);
+  if (comesAgain) {
+    if (window === undefined && state.version >= VERSIONS.passedIds) passId(state, queue, id, position);
     return;
   }
-  const { window } = deduplication!;
   if (window === undefined) {
     queue.queuedIds ??= new QueuedIds(queue.messages);
     if (isNew) queue.queuedIds.add(id, position);
@@ -127,8 +129,12 @@ export function closeWindow(state: ShardState, queue: QueueState): void {
   state.windowed.delete(queue);
 }
 
-/** Called by a purge. A queue that keeps the last message with each id still knows the ids of messages that consumers have. */
+/**
+ * Called by a purge. A queue that keeps the last message with each id still knows the ids of messages that consumers have. A job queue
+ * frees the id of each job that it drops (`held-ids.ts`).
+ */
 export function forgetWaitingIds(state: ShardState, queue: QueueState): void {
+  if (holdsIds(state, queue)) return;
   const held = keepsLast(queue.config) ? [...heldIds(queue)] : [];
   forgetAllIds(state, queue);
   if (held.length > 0) queue.queuedIds = new QueuedIds(queue.messages);
@@ -145,7 +151,7 @@ function* heldIds({ messages, consumers }: QueueState): Generator<{ readonly id:
   }
 }
 
-export function forgetAllIds(state: ShardState, queue: QueueState): void {
+function forgetAllIds(state: ShardState, queue: QueueState): void {
   queue.idWindow?.clear(state.tracker);
   if (queue.queuedIds === undefined) return;
   queue.queuedIds = undefined;

@@ -1,4 +1,5 @@
 import { trackedDigestIn } from '../../../message/message-block.ts';
+import type { MessageStatus } from '../../commands/message-status.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { isLiving, lastStatus, statusInQueue } from '../remembering/tracking.ts';
@@ -21,3 +22,7 @@ export function isDuplicateOfSharedId(state: ShardState, queue: QueueState): boo
   const { ids, origin } = state.arriving;
   return !origin.sharesId && isLiving(lastStatus(state, queue.id, trackedDigestIn(ids)!, false)!);
 }
+
+/** Before version 78, a job kept its id beyond the window only while it waited, and only if the window was at least a day. */
+export const tookIdEarlier = ({ config }: QueueState, { state }: MessageStatus): boolean =>
+  (state === 'waiting' || state === 'delayed') && config.deduplication!.window!.ms >= 86_400_000;

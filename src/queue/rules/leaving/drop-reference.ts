@@ -7,6 +7,7 @@ import type { PendingDeadLetter } from '../../state/pending-dead-letter.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { forgetWaitingIds } from '../arriving/deduplication.ts';
+import { freePurgedIds } from '../arriving/held-ids.ts';
 import { forgetFailure } from '../failing/failures.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 import { releaseNotes, takeNotes } from '../remembering/notes.ts';
@@ -98,6 +99,7 @@ export function dropPurged(state: ShardState, queue: QueueState, chunk: Referenc
   for (let i = 0; i < chunk.slots; i++) {
     const slot = chunk.storage!.states[i];
     if (slot !== ReferenceState.ready && !isAside(slot!)) continue;
+    freePurgedIds(state, queue, chunk, i);
     if (chunk.storage!.tracked !== undefined) trackEnd(state, queue, chunk, i, 'purged');
     chunk.storage!.messageGroups?.leave(i);
     drop(state, queue, chunk, i);

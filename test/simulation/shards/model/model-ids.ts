@@ -1,13 +1,15 @@
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import type { PublishId, StoredAgain } from '../../../../src/message/message-block.ts';
 import type { KnownId } from '../../../../src/queue/commands/command-table.ts';
-import { keepsLast } from '../../../../src/queue/commands/queue-config.ts';
+import { hasJobIds, keepsLast } from '../../../../src/queue/commands/queue-config.ts';
 import type { ModelMessage, ModelQueue } from './model-state.ts';
 
 /** An id that a queue with a window has had. */
 export interface ModelId {
   readonly text: string;
   readonly cameMs: number;
+  /** A purge has taken its job. */
+  isFree?: true;
 }
 
 /** The id that the queue would know the message by. */
@@ -20,7 +22,22 @@ export function hasHad(queue: ModelQueue, ids: readonly PublishId[], timeMs: num
   if (id === undefined) return false;
   const { window } = queue.config.deduplication!;
   if (window === undefined) return messagesOf(queue).some(message => message.id === id);
-  return queue.ids.slice(-window.idsMax).some(({ text, cameMs }) => text === id && cameMs + window.ms > timeMs);
+  const last = queue.ids.slice(-window.idsMax).findLast(({ text }) => text === id);
+  return last !== undefined && !last.isFree && last.cameMs + window.ms > timeMs;
+}
+
+const holdsIds = ({ config }: ModelQueue, version: number): boolean => version >= VERSIONS.v2_0_0 && hasJobIds(config);
+
+const holderOf = (queue: ModelQueue, id: string): ModelMessage | undefined =>
+  messagesOf(queue).find(({ heldId }) => heldId === id);
+
+/** In a job queue, the last job with an id holds it. */
+export function holdId(queue: ModelQueue, message: ModelMessage, ids: readonly PublishId[], version: number): void {
+  const id = holdsIds(queue, version) ? idFor(queue, ids) : undefined;
+  if (id === undefined) return;
+  const earlier = holderOf(queue, id);
+  if (earlier !== undefined) earlier.heldId = undefined;
+  message.heldId = id;
 }
 
 /** The past of an arriving message. */
@@ -37,6 +54,8 @@ export function isDuplicate(
   { isMoved, again, publishedMs }: ArrivingPast,
   { timeMs, version }: { readonly timeMs: number; readonly version: number },
 ): boolean {
+  const own = holdsIds(queue, version) && !isMoved ? idFor(queue, ids) : undefined;
+  if (own !== undefined && holderOf(queue, own)?.isCancelled === false) return true;
   if (isMoved !== keepsLast(queue.config) || !hasHad(queue, ids, timeMs)) return false;
   if (!isMoved || version < VERSIONS.storedAgain) return true;
   const id = idFor(queue, ids);
@@ -76,12 +95,20 @@ export function remember(queue: ModelQueue, known: readonly KnownId[], timeMs: n
 
 export function forgetIds(queue: ModelQueue): void {
   queue.ids.length = 0;
-  for (const message of messagesOf(queue)) message.id = undefined;
+  for (const message of messagesOf(queue)) message.id = message.heldId = undefined;
 }
 
-/** A queue that keeps the last of each goes on without the others that consumers have. */
-export function forgetPurgedIds(queue: ModelQueue): void {
-  if (!keepsLast(queue.config)) forgetIds(queue);
+/** A queue that keeps the last of each goes on without the others that consumers have. A job queue frees only the ids of its jobs. */
+export function forgetPurgedIds(queue: ModelQueue, version: number): void {
+  if (!holdsIds(queue, version)) {
+    if (!keepsLast(queue.config)) forgetIds(queue);
+    return;
+  }
+  const waiting = waitingOf(queue);
+  for (const known of queue.ids) {
+    const holder = holderOf(queue, known.text) ?? queue.tracking?.living.get(known.text);
+    if (holder !== undefined && waiting.includes(holder)) known.isFree = true;
+  }
 }
 
 const waitingOf = ({ ready, delayed, suspects }: ModelQueue): ModelMessage[] => [...ready, ...delayed, ...suspects];

@@ -15,7 +15,7 @@ import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { isOver, surplusOf } from './model-dead-letters.ts';
 import { delay, wake } from './model-delays.ts';
 import { historiesOf, named } from './model-histories.ts';
-import { findReplaced, hasHad, idFor, isDuplicate } from './model-ids.ts';
+import { findReplaced, hasHad, holdId, idFor, isDuplicate } from './model-ids.ts';
 import { drawTurn, groupFor, hasTurn } from './model-message-groups.ts';
 import type { ModelQueues } from './model-queues.ts';
 import { forgetResultOf } from './model-results.ts';
@@ -256,6 +256,7 @@ export class ModelPublishes {
       };
       if (id !== undefined) queue.ids.push({ text: id, cameMs });
       if (takers.includes(queue)) {
+        holdId(queue, message, ids, this.#queues.version);
         trackMessage(queue, message, ids, this.#queues.version);
         forgetResultOf(this.#queues, queue, message);
       }

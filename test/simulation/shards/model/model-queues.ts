@@ -377,7 +377,7 @@ export class ModelQueues {
 
   /** All that waits goes. Returns how many messages that were. */
   purge(queue: ModelQueue): number {
-    forgetPurgedIds(queue);
+    forgetPurgedIds(queue, this.version);
     const purged = [...queue.ready, ...queue.suspects, ...queue.delayed];
     this.counters.ready -= queue.ready.length + queue.suspects.length;
     this.counters.resting -= queue.delayed.length;

@@ -72,6 +72,8 @@ export interface ModelMessage {
   readonly publishedMs: number;
   /** By which its queue knows it again. */
   id: string | undefined;
+  /** The id that a job holds in a job queue. */
+  heldId?: string | undefined;
   /** Newer messages with its id do not delay it any longer than until then. */
   readonly delayEndMs: number;
   /** Messages of a group are handed out in the order of their places. */

@@ -176,11 +176,11 @@ it('says how long a queue remembers message ids', async () => {
   expect(found.map(({ text, next }) => [text, next])).toEqual([
     [
       'queue payments remembers message ids for 42 s instead of 5 minutes',
-      'set a higher cache-size in a policy (at most 10,000,000); until then, later duplicates are stored',
+      'set a higher cache-size in a policy (at most 500,000,000); until then, later duplicates are stored',
     ],
     [
       'queue mails remembers message ids for 488 ms instead of 5 minutes',
-      'its argument x-cache-size takes precedence over policies: declare the queue again with a higher value (at most 10,000,000), which deletes its messages, ids and job states; until then, later duplicates are stored',
+      'its argument x-cache-size takes precedence over policies: declare the queue again with a higher value (at most 500,000,000), which deletes its messages, ids and job states; until then, later duplicates are stored',
     ],
   ]);
 });
@@ -191,7 +191,7 @@ it('says how long a queue keeps job states and results', async () => {
     {
       level: 'warning',
       text: 'queue jobs keeps job states or results for 42 s instead of 5 minutes, because it has reached x-track-max',
-      next: 'set a higher track-max in a policy (at most 10,000,000); until then, the oldest are deleted early',
+      next: 'set a higher track-max in a policy (at most 500,000,000); until then, the oldest are deleted early',
     },
   ]);
 });

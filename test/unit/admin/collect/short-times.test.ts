@@ -31,7 +31,7 @@ it('names the time that fits into the memory, and is silent with that time', () 
 
 it('advises a higher track-max only if there is one that helps', () => {
   const track = (ms: number, idsMax = 1_000_000) => warnings({ track: { ms, idsMax } }, 8_000);
-  expect(track(WEEK_MS)).toEqual([
+  expect(track(10 * WEEK_MS)).toEqual([
     expect.stringMatching(/track-max lets .*: spread .*, or set track to 2h in a policy, which deletes/),
   ]);
   expect(track(24 * HOUR_MS)).toEqual([expect.stringMatching(/: set track-max to 9500000 in a policy, or /)]);

@@ -167,13 +167,13 @@ describe('what holds for a queue', () => {
 describe('the revision of a vhost', () => {
   it('counts the changes of its policies, also when the last one is gone, and nothing else', () => {
     set('p', { expires: 1 });
-    expect(parameters.revisionOf('/')).toBe(1);
+    expect(parameters.revisionOf({ vhost: '/' })).toBe(1);
     set('p', { expires: 1 });
     parameters.apply({ kind: 'set-parameter', vhost: '/', component: 'shovel', name: 's', value: '1' });
     set('p', { expires: 1 }, { vhost: 'other' });
-    expect(parameters.revisionOf('/')).toBe(1);
+    expect(parameters.revisionOf({ vhost: '/' })).toBe(1);
     clear('p');
-    expect(parameters.revisionOf('/')).toBe(2);
+    expect(parameters.revisionOf({ vhost: '/' })).toBe(2);
     expect(clear('p')).toMatchObject({ ok: false, error: { text: 'Parameter does not exist' } });
   });
 });

@@ -41,7 +41,7 @@ describe('the removal of a vhost', () => {
     expect(log.machine.parameters.list()).toHaveLength(51);
     for (let i = 0; i < 3; i++) step(log);
     expect(log.machine.parameters.list().map(({ name }) => name)).toEqual(['other']);
-    expect(log.machine.parameters.revisionOf('test')).toBe(0);
+    expect(log.machine.parameters.revisionOf({ vhost: 'test' })).toBe(0);
     expect(stateOf(restoredFrom(log.machine))).toEqual(stateOf(log.machine));
   });
 

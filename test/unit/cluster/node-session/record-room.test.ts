@@ -4,12 +4,21 @@ import { Bundler } from '../../../../src/cluster/shard/bundler.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { type Command, writeCommand } from '../../../../src/queue/commands/command-table.ts';
+import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { BUNDLE_SIZES } from '../../../../src/queue/commands/limits.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { FinishedJobs, idOf, RECORDS, WEEK_MS } from '../../../harness/queue/finished-jobs.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
-import { ALICE, declare, encodeCommands, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
+import {
+  ALICE,
+  declare,
+  encodeCommands,
+  enqueue,
+  message,
+  outcomes,
+  ShardDriver,
+} from '../../../harness/queue/shard-driver.ts';
 import { statusOfId } from '../../../harness/queue/shard-views.ts';
 
 const ALL = ['state', 'history', 'result'];
@@ -39,7 +48,8 @@ function nodeWith(drivers: readonly ShardDriver[], more: Partial<RecordRoomDepen
 
 function cutTo(driver: ShardDriver, share: number): void {
   const { node, room, run } = nodeWith([driver]);
-  node.recordBudget = room.measure() * share;
+  const idBytes = [...room.queues()].reduce((sum, { ids }) => sum + ids, 0);
+  node.recordBudget = idBytes + (room.measure() - idBytes) * share;
   run(100_000);
   expect(room.measure()).toBeLessThanOrEqual(node.recordBudget);
   driver.restore();
@@ -92,6 +102,35 @@ it('drops the oldest records of the largest queue together, and never messages o
   expect(others.map(id => driver.machine.queueCounts(id)!.ready)).toEqual([1, 1]);
   expect(driver.machine.queueCounts(queueId(2))!.idsSinceMs).toBe(before.idsSinceMs);
   checkInvariants(driver.machine);
+});
+
+it('drops records to make room for ids, and then stops the queue with most ids, but no other', () => {
+  const driver = new ShardDriver();
+  const config = { track: RECORDS.track, deduplication: { header: 'id', window: RECORDS.track } };
+  const large = new FinishedJobs(driver, queueId(1), 20_000, config);
+  new FinishedJobs(driver, queueId(2), 100, config);
+  const { node, room, run } = nodeWith([driver]);
+  let next = 100_000;
+  const publishes = () =>
+    [1, 2].map(queue => {
+      const ids = [{ header: 'id', digest: idOf(next++) }];
+      const effects = driver.run(ALICE, out => writeEnqueue(out, [queueId(queue)], { ...message('job'), ids }));
+      return outcomes(effects)[0]?.kind ?? 'stored';
+    });
+  const { ids } = large.memory;
+  node.recordBudget = 1.2 * ids;
+  run(100_000);
+  expect([large.recordsOf(1), room.measure() <= node.recordBudget]).toEqual([[], true]);
+  expect(publishes()).toEqual(['stored', 'stored']);
+  for (const share of [1.1, 0.9]) {
+    node.recordBudget = share * ids;
+    run(20_000);
+    expect([publishes(), large.memory.ids]).toEqual([['ids-full', 'stored'], ids]);
+  }
+  node.recordBudget = 2 * ids;
+  driver.waitedMs += 6_000;
+  run(6_000);
+  expect(publishes()).toEqual(['stored', 'stored']);
 });
 
 it('bundles a history instead of dropping it, and drops its bundles after the states', async () => {
