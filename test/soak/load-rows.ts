@@ -29,6 +29,15 @@ export const LOAD: readonly Row[] = [
     full: [program('records')],
   },
   {
+    name: 'day-of-ids',
+    shows:
+      'a node with 2 GiB keeps the 21,600,000 ids of a day at 250 jobs per second, and restarts with them; an id takes at most 32 bytes, and ten times as many make a job no slower',
+    paths: `src/queue/state/id-window.ts src/queue/pages/id-page.ts src/queue/pages/id-table.ts
+      src/queue/rules/arriving src/cluster/node-session/record-room.ts src/cluster/node-session/id-room.ts`,
+    short: [program('day-of-ids --ids 300000 --jobs 10000')],
+    full: [program('day-of-ids')],
+  },
+  {
     name: 'records-upgrade',
     shows: 'three nodes of the previous release that are full of records are upgraded, get a new disk, and lose none',
     paths: GUARANTEE,
