@@ -90,12 +90,16 @@ export function suspectIn(reports: Reports): (Slowness & { readonly node: NodeId
 const hasLateness = ({ syncMs, roundTrips }: Report): boolean =>
   syncMs > LATE_MS_MIN || [...roundTrips.values()].some(({ lateMs }) => lateMs > LATE_MS_MIN);
 
+/** Whether the timers of the first node are late, and far later than those of the second. */
+export const stallsMore = (one: Report, other: Report): boolean =>
+  one.stallMs > Math.max(LATE_MS_MIN / 2, 2 * other.stallMs);
+
 function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slowness | undefined {
   const seenMs = others.map(({ roundTrips }) => {
     const { lateMs = 0, shortestMs = 0 } = roundTrips.get(node) ?? {};
     return lateMs - Math.min(shortestMs, DISTANCE_MS_MAX);
   });
-  const isStalled = own.stallMs > LATE_MS_MIN / 2 && others.every(({ stallMs }) => own.stallMs > 2 * stallMs);
+  const isStalled = others.every(other => stallsMore(own, other));
   // A node that sends only heartbeats or gossip can keep step with regular pauses, as those of a CPU quota, and always meet a running process.
   // So one other node is enough to keep a verdict, or to confirm the node's own timers. Otherwise, a majority of them must agree.
   const needsMajority = own.verdict === undefined && !isStalled;

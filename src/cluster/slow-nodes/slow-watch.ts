@@ -7,12 +7,22 @@ import { Waits } from '../../lib/waits.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import type { Peers } from '../peers/peers.ts';
-import { diskLateMs, Judgement, lastingMs, type Report, SECONDS_KEPT, workWhileStalledMs } from './judgement.ts';
+import {
+  diskLateMs,
+  Judgement,
+  lastingMs,
+  type Report,
+  SECONDS_KEPT,
+  stallsMore,
+  workWhileStalledMs,
+} from './judgement.ts';
 
 /** A little less than a second, because the gossip that ends one comes every 500 ms or so. */
 const SECOND_MS = 800;
 /** A disk whose syncs often take longer is slow, whatever the others do. The alert `WarrenDiskSlow` has the same limit. */
 const SLOW_SYNC_MS = 200;
+/** The delays after a tick at which a stalling node is probed, in turn. */
+const PROBE_DELAYS_MS = [0, 19, 38, 7, 26, 45, 14, 33];
 
 const ms = number('f64');
 const reportFrame: Layout<Report> = record({
@@ -33,7 +43,7 @@ export interface SlowWatchDependencies {
   /** Whether shards have several replicas. If not, no other node can lead them, and an idle disk is no measure for a busy one. */
   readonly isReplicated: boolean;
   readonly store: Pick<NodeStore, 'syncs' | 'unfinishedWork'>;
-  readonly clock: Pick<Pulse, 'monotonicMs' | 'lateMs' | 'hurry'>;
+  readonly clock: Pick<Pulse, 'monotonicMs' | 'lateMs' | 'hurry' | 'after'>;
   /** Returns the CPU time of the process since its start. */
   readonly cpuMs: () => number;
   readonly logger: Logger;
@@ -50,6 +60,7 @@ export class SlowWatch {
   #secondMs = Number.NEGATIVE_INFINITY;
   #cpuMs = 0;
   #workMs = 0;
+  #ticks = 0;
   /** The journal's unfinished work at the last tick, and the time at which a tick saw it first. */
   #writing: number | undefined;
   #writingSinceMs = 0;
@@ -98,9 +109,22 @@ export class SlowWatch {
     this.#cpuMs = cpuMs;
     // The timers of an idle node are too rare to tell a stalled process from a slow network.
     if (this.#own !== undefined) clock.hurry();
+    this.#probeStalling();
     if (store.unfinishedWork === this.#writing) return;
     this.#writing = store.unfinishedWork;
     this.#writingSinceMs = clock.monotonicMs();
+  }
+
+  /**
+   * Under light traffic, most messages to a leader answer its own, and so arrive while it runs. Regular ones can keep step with its pauses,
+   * too. So a node that reports late timers gets timestamps at uneven times, as clients send their requests.
+   */
+  #probeStalling(): void {
+    const { self, clock, peers } = this.#deps;
+    const own = this.#reports.get(self);
+    const delayMs = PROBE_DELAYS_MS[this.#ticks++ % PROBE_DELAYS_MS.length]!;
+    for (const [node, report] of this.#reports)
+      if (own !== undefined && stallsMore(report, own)) clock.after(delayMs, () => peers.timestamp(node, 'control'));
   }
 
   /** Called with the regular gossip, on whose messages the report rides. */

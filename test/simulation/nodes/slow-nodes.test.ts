@@ -7,7 +7,7 @@ import { SICKNESSES, sicken } from './sicknesses.ts';
 import { SteadyClient } from './steady-client.ts';
 
 /** `sick` leads group 0 and the queue, which a client of another node uses. */
-async function scene(options?: ShellClusterOptions) {
+async function scene(options?: ShellClusterOptions, publishEveryMs = 23) {
   const cluster = await ShellCluster.formed(options);
   await cluster.world.run(10_000);
   const sick = cluster.leaderOf()!.name;
@@ -15,7 +15,7 @@ async function scene(options?: ShellClusterOptions) {
   await (await cluster.client(sick)).declare('q');
   const leader = () => cluster.leaderOf(cluster.homeOf('q'))?.name;
   expect(leader()).toBe(sick);
-  const client = await SteadyClient.start(cluster, healthy, 'q', 23);
+  const client = await SteadyClient.start(cluster, healthy, 'q', publishEveryMs);
   const slow = () => cluster.running().flatMap(node => slowNodeOf(node.cluster!));
   return { cluster, world: cluster.world, sick, healthy, third, leader, client, slow };
 }
@@ -37,6 +37,18 @@ it.each(Object.entries(SICKNESSES))('a node with %s delays no other one after te
   expect(members.filter(({ slow }) => slow !== '')).toMatchObject([{ name: sick, slow: sickness.cause, leads: 0 }]);
   expect(cluster.leaderOf()!.name).not.toBe(sick);
 });
+
+it.each([1, 2, 3, 4])(
+  'a node with a fifth of the CPU time is found at five messages a second (seed %i)',
+  async seed => {
+    const { cluster, world, sick, leader, slow } = await scene({ seed }, 200);
+    await world.run(25 * seed);
+    sicken(cluster, SICKNESSES['a fifth of the CPU time'], () => sick);
+    await world.until('another node leads', () => leader() !== undefined && leader() !== sick, 12_000);
+    await world.run(5_000);
+    expect(slow()).toMatchObject([{ name: sick, cause: 'cpu' }]);
+  },
+);
 
 it('a node that stops passes the slow one over, which leads again when it has been well', async () => {
   const { cluster, world, sick, healthy, third, leader, slow } = await scene();
