@@ -4,23 +4,25 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { WORKER_PROGRAMS } from '../test/clients/worker-programs.ts';
 import { ServerCluster } from '../test/harness/nodes/warren-cluster.ts';
+import { startPostgresql } from './peers/postgresql-peer.ts';
 import { startRabbitMq } from './peers/rabbitmq-peer.ts';
 import { startRedis } from './peers/redis-peer.ts';
 
 /**
  * The calls of applications, warm and in turns: the job API and BullMQ, and Celery with Warren and with RabbitMQ and Redis.
  *
- *   npm run bench -- jobs [--peers one,bullmq,three,celery,rabbitmq --habits 'call:1 call:100' --seconds 4 --rounds 2 --turns 1]
+ *   npm run bench -- jobs [--peers one,bullmq,three,postgresql,celery,rabbitmq --habits 'call:1 call:100' --seconds 4 --rounds 2 --turns 1]
  *
  * `one` and `three` are numbers of nodes. `one-before`, `three-before` and `celery-before` use the built checkout in `--before`.
  * `--celery-habits 'delay and get,chord of 5'` measures only these calls of Celery.
- * Redis is Debian's, and syncs each write. `--python` must have Celery 5.7, and redis.
+ * `bullmq` uses Debian's Redis, which syncs each write; `postgresql` is BullMQ on Debian's PostgreSQL with two standbys.
+ * `--python` must have Celery 5.7, and redis.
  */
 const HABITS =
   'add:1 add:100 work:1 work:100 call:1 void:1 slow:1 call:100 void:100 paced:500 status:1 status:100 busy:1000 waiting:5000';
 const { values } = parseArgs({
   options: {
-    peers: { type: 'string', default: 'one,bullmq,three,celery,rabbitmq' },
+    peers: { type: 'string', default: 'one,bullmq,three,postgresql,celery,rabbitmq' },
     habits: { type: 'string', default: HABITS },
     'celery-habits': { type: 'string', default: '' },
     seconds: { type: 'string', default: '4' },
@@ -65,6 +67,13 @@ const jobApi = (count: number, checkout = ROOT): Promise<void> =>
       nodes.map(({ pid }) => pid).join(),
     ]),
   );
+function bullMq(driver: string, address: string, pids: readonly number[]): Promise<void> {
+  // The command installs BullMQ, and ends with its folder.
+  const folder = WORKER_PROGRAMS.find(({ name }) => name === 'BullMQ')!
+    .command(join(ROOT, 'node_modules/.cache'))
+    .at(-1)!;
+  return run(process.execPath, 'job-habits.mjs', [folder, driver, address, pids.join()]);
+}
 const celery = (env: object, checkout = ROOT): Promise<void> =>
   run(values.python, 'celery_habits.py', [], {
     PYTHONPATH: join(checkout, 'integrations/celery/src'),
@@ -80,15 +89,8 @@ const PEERS: Readonly<Record<string, () => Promise<void>>> = {
   three: () => jobApi(3),
   'one-before': () => jobApi(1, resolve(values.before)),
   'three-before': () => jobApi(3, resolve(values.before)),
-  bullmq: () => {
-    // The command installs BullMQ, and ends with its folder.
-    const folder = WORKER_PROGRAMS.find(({ name }) => name === 'BullMQ')!
-      .command(join(ROOT, 'node_modules/.cache'))
-      .at(-1)!;
-    return using(redis(), ({ url, pid }) =>
-      run(process.execPath, 'job-habits.mjs', [folder, 'bullmq', new URL(url).host, `${pid}`]),
-    );
-  },
+  bullmq: () => using(redis(), ({ url, pid }) => bullMq('bullmq', new URL(url).host, [pid])),
+  postgresql: () => using(startPostgresql(), ({ address, pids }) => bullMq('postgresql', address, pids)),
   celery: () => celeryWithWarren(),
   'celery-before': () => celeryWithWarren(resolve(values.before)),
   rabbitmq: () =>

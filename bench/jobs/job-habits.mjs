@@ -1,18 +1,38 @@
 // The calls of a Node.js service for its jobs, each with 200 bytes, an id, a state and a result. The last of ROUNDS is printed, so all code is warm.
-// `bench/jobs.ts` starts this program. Its arguments: the folder of the client, `warren` or `bullmq`, HOST:PORT, and the pids of the servers.
+// `bench/jobs.ts` starts this program. Its arguments: the folder of the client, a driver, HOST:PORT, and the pids of the servers.
+import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const [from, kind, address, pids] = process.argv.slice(2);
 const { ROUNDS, SECS, HABITS } = process.env;
 const data = { order: 4711, text: 'x'.repeat(200) };
-const serverUs = () =>
-  pids.split(',').reduce((sum, pid) => {
-    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ');
-    return sum + (Number(fields[11]) + Number(fields[12])) * 1e4;
-  }, 0);
+/** The CPU time of the servers and of their children, running or ended. */
+function serverUs() {
+  const servers = pids.split(',');
+  const ticks = execFileSync('sh', ['-c', 'cat /proc/[0-9]*/stat 2>/dev/null || true'], { encoding: 'utf8' })
+    .split('\n')
+    .map(line => [line.split(' ')[0], ...line.slice(line.lastIndexOf(') ') + 2).split(' ')])
+    .filter(([pid, , parent]) => servers.includes(pid) || servers.includes(parent))
+    .flatMap(fields => fields.slice(12, 16));
+  return ticks.reduce((sum, tick) => sum + tick * 1e4, 0);
+}
+
+/**
+ * On PostgreSQL, BullMQ reads events in the order of their numbers, and so skips one whose transaction commits after a later one. A wait for
+ * that event never ends, unless it begins again.
+ */
+async function finished(job, events, withinMs) {
+  try {
+    return await job.waitUntilFinished(events, withinMs);
+  } catch (error) {
+    if (!error.message.includes('timed out')) throw error;
+    repeatedWaits++;
+    return finished(job, events, withinMs);
+  }
+}
+let repeatedWaits = 0;
 
 const DRIVERS = {
   async warren() {
@@ -28,11 +48,22 @@ const DRIVERS = {
       };
     };
   },
-  async bullmq() {
-    const { Queue, QueueEvents, Worker } = createRequire(`${from}/`)('bullmq');
+  async postgresql() {
+    const require = createRequire(`${from}/`);
+    const { createPostgresBackend, runMigrations, withBackend } = require('bullmq');
+    const connectionString = `postgres://postgres@${address}/postgres`;
+    const admin = new (require('pg').Client)(connectionString);
+    await admin.connect();
+    await runMigrations(admin);
+    // As BullMQ's guide says, each pool has room for the calls at a time, within the server's limit.
+    const poolOf = lanes => ({ connectionString, max: Math.min(Math.max(10, lanes), 50) });
+    const open = await DRIVERS.bullmq(withBackend(createPostgresBackend), poolOf, 1_000);
+    return async (...queue) => admin.query('VACUUM ANALYZE').then(() => open(...queue));
+  },
+  async bullmq({ Queue, QueueEvents, Worker } = createRequire(`${from}/`)('bullmq'), poolOf, waitMs) {
     const [host, port] = address.split(':');
-    const connection = { host, port: Number(port), maxRetriesPerRequest: null };
-    return async (name, habit) => {
+    return async (name, habit, lanes) => {
+      const connection = poolOf?.(lanes) ?? { host, port: Number(port), maxRetriesPerRequest: null };
       const queue = new Queue(name, { connection, defaultJobOptions: { attempts: 5, removeOnComplete: 100_000 } });
       queue.setMaxListeners(0);
       const events = ['call', 'slow', 'void', 'waiting'].includes(habit)
@@ -41,7 +72,7 @@ const DRIVERS = {
       await events?.waitUntilReady();
       return {
         add: delay => queue.add('job', data, { jobId: randomUUID(), delay }),
-        result: job => job.waitUntilFinished(events),
+        result: job => finished(job, events, habit === 'waiting' ? undefined : waitMs),
         status: job => job.getState(),
         work(run, concurrency) {
           const worker = new Worker(name, async job => run(job.data), { connection, concurrency });
@@ -70,7 +101,7 @@ async function repeat(lanes, step) {
   };
 }
 async function measured(run) {
-  const [at, client, server] = [performance.now(), process.cpuUsage(), serverUs()];
+  const [server, client, at] = [serverUs(), process.cpuUsage(), performance.now()];
   const { count, more = '' } = await run();
   const { user, system } = process.cpuUsage(client);
   const each = us => Math.round(us / count);
@@ -147,9 +178,11 @@ for (let round = 1; round <= ROUNDS; round++) {
   for (const [habit, lanes] of HABITS.split(' ').map(word => word.split(':'))) {
     // The waits of this habit outlast it, and would disturb the next round.
     if (habit === 'waiting' && round < ROUNDS) continue;
-    const jobs = await open(`habit-${randomUUID()}`, habit);
+    const jobs = await open(`habit-${randomUUID()}`, habit, Number(lanes));
+    repeatedWaits = 0;
     const line = await RUNS[habit](jobs, Number(lanes));
-    if (round === Number(ROUNDS)) console.log(`${habit}:${lanes} ${line}`);
+    if (round === Number(ROUNDS))
+      console.log(`${habit}:${lanes} ${line}${repeatedWaits > 0 ? `; ${repeatedWaits} waits began again` : ''}`);
     await jobs.remove();
   }
 }

@@ -56,7 +56,7 @@ export const WORKER_PROGRAMS: readonly WorkerProgram[] = [
     speaks: 'redis',
     packages: ['redis-server'],
     needs: ['/usr/bin/redis-server'],
-    command: npm('workers/bullmq-worker.mjs', 'bullmq@6.9.14', 'ioredis@6.2.0'),
+    command: npm('workers/bullmq-worker.mjs', 'bullmq@6.9.14', 'ioredis@6.2.0', 'pg@8.23.1'),
   },
 ];
 

@@ -32,7 +32,7 @@ interface Program {
   readonly uri: (login: string, port: number) => string;
 }
 
-const postgresql = (name: string): string =>
+export const postgresql = (name: string): string =>
   join(POSTGRESQL_BIN ?? join(POSTGRESQL, readdirSync(POSTGRESQL).sort().at(-1)!, 'bin'), name);
 
 /** The arguments that MariaDB and MySQL share. */
@@ -75,6 +75,14 @@ const PROGRAMS: Readonly<Record<DatabaseKind, Program>> = {
 
 const numberOf = (option: '-u' | '-g'): number => Number(execFileSync('id', [option, ACCOUNT]));
 
+/** Gives the directory to the user that runs the servers, and returns the options for a process of that user. */
+export function databaseAccount(directory: string): Pick<SpawnOptions, 'uid' | 'gid' | 'env'> {
+  const [uid, gid] = [numberOf('-u'), numberOf('-g')];
+  chownSync(directory, uid, gid);
+  // The server may not be allowed to write into the directory for temporary files of this user.
+  return { uid, gid, env: { ...process.env, TMPDIR: directory } };
+}
+
 export const hasDatabase = (kind: DatabaseKind): boolean =>
   existsSync(kind === 'postgresql' ? (POSTGRESQL_BIN ?? POSTGRESQL) : (MYSQL_BIN ?? '/usr/sbin/mariadbd'));
 
@@ -103,9 +111,12 @@ export class OwnDatabase {
     const database = new OwnDatabase(kind, await freePort());
     const { create } = database.#program;
     const directory = database.#directory;
-    execFileSync('chown', [ACCOUNT, directory]);
     const [command, ...words] = create(directory);
-    execFileSync(command!, words, { ...database.#account, cwd: directory, stdio: ['ignore', 'ignore', 'inherit'] });
+    execFileSync(command!, words, {
+      ...databaseAccount(directory),
+      cwd: directory,
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
     await database.run();
     return database;
   }
@@ -116,7 +127,7 @@ export class OwnDatabase {
     if (this.#hasTls) words.push(...this.#program.withTls);
     await eventually('the database to answer', async () => {
       if (this.#pid === 0 || !isAlive(this.#pid)) {
-        const options = { ...this.#account, cwd: this.#directory, stdio: 'ignore' } as const;
+        const options = { ...databaseAccount(this.#directory), cwd: this.#directory, stdio: 'ignore' } as const;
         this.#pid = spawn(command!, words, options).pid!;
         own(this.#pid);
       }
@@ -178,11 +189,5 @@ export class OwnDatabase {
     });
     if (!opened.ok) throw new Error(opened.error);
     return opened.value;
-  }
-
-  get #account(): Pick<SpawnOptions, 'uid' | 'gid' | 'env'> {
-    // The server may not be allowed to write into the directory for temporary files of this user.
-    const env = { ...process.env, TMPDIR: this.#directory };
-    return { uid: numberOf('-u'), gid: numberOf('-g'), env };
   }
 }
