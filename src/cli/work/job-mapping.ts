@@ -1,17 +1,18 @@
 /** Maps jobs to HTTP for `warren work`: a job to request headers, and the request's outcome to an acknowledgement, retry or rejection. */
+
 import { CONTENT_TYPE_BYTES_MAX } from '../../broker/operators/message-status.ts';
+import { KEPT_DELAY_MS } from '../../broker/session/consuming/safe-defaults.ts';
 import { type Message, withoutResult } from '../../client/consuming/message.ts';
 import type { Settled } from '../../client/consuming/settlements.ts';
-import { ownAttempts, ownDelayMs } from '../../client/jobs/retry-rules.ts';
+import { ownAttempts } from '../../client/jobs/retry-rules.ts';
+import type { FailureRules } from '../../gen/warren/v1/broker_pb.ts';
 import { newMessage } from '../../grpc-wire/message-wire.ts';
 import { oversizeText } from '../../message/dropped-result.ts';
 import { PROBE_MARK } from '../../message/note-headers.ts';
 import { shortened } from '../../message/text.ts';
 import { callId } from '../../service-definitions/shovel/webhook-signature.ts';
 import { ID_HEADER, inHeader, messageHeaders } from '../../services/webhooks/call-headers.ts';
-import { retryDelayMs } from '../../services/webhooks/delays.ts';
 import type { HandlerAnswer } from './handler-call.ts';
-import type { QueueTerms } from './queue-terms.ts';
 
 export const idOf = (job: Message): string | undefined => job.messageId || job.correlationId || undefined;
 
@@ -41,33 +42,22 @@ export function acknowledgementWith({ body, headers, mayLackEnd }: HandlerAnswer
   return { how: 'ack', pauseMs: 0, reason: '', result };
 }
 
-/** A failed attempt at a job. With `retry`, the job may run again; with `reject`, the failure is permanent. */
-export interface Failure {
-  readonly how: 'retry' | 'reject';
-  readonly reason: string;
-}
+/** A failed attempt at a job. With `retry`, the queue decides whether and when it runs again; with `reject`, the failure is permanent. */
+export const failureOf = (how: 'retry' | 'reject', reason: string): Settled => ({
+  how,
+  pauseMs: 0,
+  reason,
+  safeDefaults: true,
+});
 
-const NO_EXCHANGE = 'which has no dead-letter exchange';
-const UNKNOWN_EXCHANGE = "which may have no dead-letter exchange (the user needs the tag 'management' to know)";
+const EARLIER_NODE_DELAY_MS = 5_000;
 
-/**
- * Decides whether a job is retried or rejected after a failed attempt, and with what delay. The job's own retry options apply, as in
- * `Jobs.work`, and default delays apply if the queue has none. If the queue has no dead-letter exchange, a job that would be rejected is
- * requeued instead, because the queue would delete the job.
- */
-export function settlementAfter(job: Message, { how, reason }: Failure, terms: QueueTerms): Settled {
-  const { headers, failures } = job;
-  const own = ownAttempts(headers);
-  // A probe (a test delivery while the queue's circuit breaker is half-open) is never the last attempt, because its failure is not counted.
-  const isLast = failures + 1 >= Math.min(own, terms.attempts) && headers[PROBE_MARK] !== true;
-  if (terms.hasDeadLetterExchange !== true && (how === 'reject' || isLast)) {
-    const why = terms.hasDeadLetterExchange === false ? NO_EXCHANGE : UNKNOWN_EXCHANGE;
-    const pauseMs = retryDelayMs(Number.POSITIVE_INFINITY, Math.random());
-    return { how: 'release', pauseMs, reason: `${reason}; it stays in its queue, ${why}` };
-  }
-  // Reject only for a permanent failure, or at the job's own lower limit of attempts. At the queue's limit, send a normal retry: the queue
-  // then dead-letters the job itself, and its circuit breaker counts the failure.
-  if (how === 'reject' || (isLast && own < terms.attempts)) return { how: 'reject', pauseMs: 0, reason };
-  const usualMs = terms.hasRetryDelay ? 0 : retryDelayMs(failures, Math.random());
-  return { how, pauseMs: ownDelayMs(headers, failures + 1, terms.retries) || usualMs, reason };
+/** A node of 1.1.0 ignores `safeDefaults` and a job's own attempts. So during an upgrade, it gets a settlement that neither deletes the job nor repeats it at once. */
+export function forEarlierNode(job: Message, settled: Settled, rules: FailureRules | undefined): Settled {
+  if (!settled.safeDefaults) return settled;
+  if (!rules?.hasDeadLetterExchange) return { ...settled, how: 'release', pauseMs: KEPT_DELAY_MS };
+  const isLast = job.failures + 1 >= ownAttempts(job.headers) && job.headers[PROBE_MARK] !== true;
+  return isLast
+    ? { ...settled, how: 'reject' }
+    : { ...settled, pauseMs: rules.hasRetryDelay ? 0 : EARLIER_NODE_DELAY_MS };
 }

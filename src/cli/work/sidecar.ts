@@ -7,9 +7,11 @@
  * The sidecar must never read `job.signal`, the job's `AbortSignal`. Once that property is read, the client library gives up the job if the
  * lease cannot be renewed in time. The handler would not notice and would go on, so the job would run twice.
  */
+
 import { Consumer } from '../../client/consuming/consumer.ts';
 import { Message } from '../../client/consuming/message.ts';
 import { GIVEN_BACK, type Settled } from '../../client/consuming/settlements.ts';
+import { pathOf } from '../../client/link/link.ts';
 import type { Broker } from '../../client/queues/broker.ts';
 import { WarrenError } from '../../client/values/errors.ts';
 import { pause, SystemClock } from '../../lib/clock.ts';
@@ -18,8 +20,7 @@ import { ANSWER_TEXT_BYTES, verdictOf } from '../../services/webhooks/answers.ts
 import { BACKOFF_MS_MAX, SLOW_DOWN_MS_MIN } from '../../services/webhooks/endpoints.ts';
 import { inform } from '../lib/command.ts';
 import { connectTo, type HandlerAnswer, post, whyNotListening } from './handler-call.ts';
-import { acknowledgementWith, type Failure, headersOf, idOf, settlementAfter } from './job-mapping.ts';
-import { readTerms, termsOf, UNKNOWN_TERMS } from './queue-terms.ts';
+import { acknowledgementWith, failureOf, forEarlierNode, headersOf, idOf } from './job-mapping.ts';
 
 export interface SidecarOptions {
   readonly queue: string;
@@ -30,8 +31,6 @@ export interface SidecarOptions {
 
 /** The interval at which a sidecar with free slots checks whether the handler is listening. */
 const CHECK_EVERY_MS = 200;
-/** The interval at which the queue's settings are read again. */
-const TERMS_EVERY_MS = 60_000;
 /** The time for which a shutdown waits silently for its last outcomes. A signal in this time is ignored, because `npx` repeats signals. */
 const QUIET_MS = 1_000;
 
@@ -47,8 +46,7 @@ export class Sidecar {
   readonly #slots = new Set<Promise<void>>();
   /** The consumers that have stopped or failed, and whose last outcomes the cluster may lack. */
   #unconfirmed: Consumer[] = [];
-  #terms = UNKNOWN_TERMS;
-  /** Whether a node has answered the first request for the queue's settings. The sidecar takes no jobs before that. */
+  /** Whether the queue was checked. The sidecar takes no jobs before that. */
   #isReady = false;
   #pausedUntilMs = 0;
   /** The length of the last pause after a 429 response without `Retry-After`. It doubles with each such pause; a success resets it to 0. */
@@ -68,7 +66,7 @@ export class Sidecar {
 
   /** Resolves after `interrupt`, when all jobs have ended and their outcomes are stored. Rejects if the cluster refuses the login or the queue. */
   async run(): Promise<void> {
-    void this.#followTerms().catch(error => this.#fail(error));
+    void this.#checkQueue().catch(error => this.#fail(error));
     for (; !this.#isStopping; await pause(clock, CHECK_EVERY_MS)) {
       if (!this.#wantsConsumer) continue;
       const reason = await whyNotListening(this.#options.address);
@@ -109,23 +107,27 @@ export class Sidecar {
   // ---- Taking jobs ----
 
   /**
-   * Reads the queue's settings, and reads them again periodically. It waits for the cluster without a timeout, so that the sidecar can
-   * start during an outage.
+   * Refuses a missing queue or a stream at the start, if the user may ask the HTTP API. Otherwise the first consumer or job reveals it. It
+   * waits for the cluster without a timeout, so that the sidecar can start during an outage.
    */
-  async #followTerms(): Promise<void> {
+  async #checkQueue(): Promise<void> {
     const { link } = this.#broker;
+    const { queue } = this.#options;
     await link.connection();
-    while (!this.#isStopping) {
-      const terms = await readTerms(link, this.#options.queue).catch(error => {
-        // An unavailable cluster is tried again. After the first successful read, all errors from the cluster are ignored, because the
-        // consumer itself notices a deleted queue or user.
-        if (!(error instanceof WarrenError && (this.#isReady || error.code === 'UNAVAILABLE'))) throw error;
-      });
-      if (terms?.isStream) throw this.#streamRefusal();
-      this.#terms = terms ?? this.#terms;
-      this.#isReady ||= terms !== undefined;
-      if (terms === UNKNOWN_TERMS) return;
-      await link.pause(this.#isReady ? TERMS_EVERY_MS : CHECK_EVERY_MS);
+    while (!this.#isStopping && !this.#isReady) {
+      const rows = await link
+        .api('GET', pathOf('warren/queues/:vhost/:queue/settings', link.vhost, queue))
+        .catch((error: WarrenError) => {
+          if (error.code === 'NO_QUEUE')
+            throw new WarrenError(error.code, `no queue '${queue}' in vhost '${link.vhost}'`);
+          if (error.code === 'ACCESS_REFUSED') return [];
+          if (error.code !== 'UNAVAILABLE') throw error;
+          return undefined;
+        });
+      if (rows?.some(({ setting, value }) => setting === 'x-queue-type' && value === 'stream'))
+        throw this.#streamRefusal();
+      if (rows === undefined) await link.pause(CHECK_EVERY_MS);
+      else this.#isReady = true;
     }
   }
 
@@ -193,16 +195,20 @@ export class Sidecar {
           `queue '${this.#options.queue}' gives no leases, so its running jobs are repeated when a node fails`,
         );
       const end = await this.#attempt(job);
-      const settled = 'pauseMs' in end ? end : settlementAfter(job, end, termsOf(consumer, this.#terms));
+      const settled = Consumer.decidesRetries(consumer)
+        ? end
+        : forEarlierNode(job, end, Consumer.failureRules(consumer));
       const isHeld = Message.settle(job, settled);
       if (settled === GIVEN_BACK) continue;
+      const isKept = end.how === 'reject' && Consumer.failureRules(consumer)?.hasDeadLetterExchange === false;
       if (!isHeld) this.#report(job, 'has ended after it had returned to its queue, so it can run again');
-      else if (settled.how !== 'ack') this.#report(job, `${OUTCOMES[settled.how]}: ${settled.reason}`);
+      else if (settled.how !== 'ack')
+        this.#report(job, `${OUTCOMES[settled.how]}: ${settled.reason}${isKept ? KEPT : ''}`);
       else if (settled.reason !== '') this.#report(job, `is done, but ${settled.reason}`);
     }
   }
 
-  async #attempt(job: Message): Promise<Settled | Failure> {
+  async #attempt(job: Message): Promise<Settled> {
     const { address, timeoutMs } = this.#options;
     const opened = await connectTo(address);
     if (!opened.ok) return this.#giveBack(opened.error);
@@ -218,7 +224,7 @@ export class Sidecar {
     // If the connection was reset and the handler no longer listens, the handler has probably shut down before it accepted the connection,
     // so the job is requeued without a failure. A crash can look the same, so a redelivered job counts as failed instead.
     const refusal = answer.error.isReset && !job.redelivered ? await whyNotListening(address) : undefined;
-    return refusal === undefined ? { how: 'retry', reason: answer.error.reason } : this.#giveBack(refusal);
+    return refusal === undefined ? failureOf('retry', answer.error.reason) : this.#giveBack(refusal);
   }
 
   /**
@@ -230,7 +236,7 @@ export class Sidecar {
     return GIVEN_BACK;
   }
 
-  #endOf(answer: HandlerAnswer): Settled | Failure {
+  #endOf(answer: HandlerAnswer): Settled {
     const { status, body, headers } = answer;
     const value = {
       status,
@@ -244,7 +250,7 @@ export class Sidecar {
     }
     const { how, reason } = verdict;
     if (how === 'later') return { how: 'release', pauseMs: this.#pause(verdict.pauseMs), reason };
-    return { how: how === 'discard' ? 'reject' : 'retry', reason };
+    return failureOf(how === 'discard' ? 'reject' : 'retry', reason);
   }
 
   /**
@@ -267,4 +273,5 @@ export class Sidecar {
   }
 }
 
-const OUTCOMES = { retry: 'has failed', reject: 'is dead-lettered', release: 'is delayed', giveBack: 'is requeued' };
+const OUTCOMES = { retry: 'has failed', reject: 'has failed for good', release: 'is delayed', giveBack: 'is requeued' };
+const KEPT = '; it stays in its queue, which has no dead-letter exchange';

@@ -9,6 +9,8 @@ export interface Settled {
   /** The reason of the failure; may be empty. */
   readonly reason: string;
   readonly stackTrace?: string | undefined;
+  /** See `ConsumeSettle.safe_defaults`. */
+  readonly safeDefaults?: boolean;
   /** The result of an acknowledged message. */
   readonly result?: Message | undefined;
 }
@@ -37,7 +39,7 @@ export class Settlements {
   take(): ConsumeSettle[] {
     const ranges = this.#ranges;
     this.#ranges = [];
-    return ranges.map(({ first, last, how, pauseMs, reason, stackTrace = '', result }) =>
+    return ranges.map(({ first, last, how, pauseMs, reason, stackTrace = '', safeDefaults = false, result }) =>
       create(ConsumeSettleSchema, {
         first: BigInt(first),
         last: BigInt(last),
@@ -45,6 +47,7 @@ export class Settlements {
         pauseMs: BigInt(pauseMs),
         reason,
         stackTrace,
+        safeDefaults,
         ...(result && { result }),
       }),
     );
@@ -55,6 +58,7 @@ const isSame = (one: Settled, other: Settled): boolean =>
   one.how === other.how &&
   one.pauseMs === other.pauseMs &&
   one.reason === other.reason &&
+  one.safeDefaults === other.safeDefaults &&
   (one.stackTrace ?? other.stackTrace) === undefined &&
   one.result === undefined &&
   other.result === undefined;

@@ -1,11 +1,12 @@
 import { KEY_HEADER } from '../../message/job-key.ts';
+import { RETRY_HEADERS } from '../../message/own-retries.ts';
 import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts';
 import { PROGRESS } from '../job-state/progress.ts';
 import type { AsSaved } from '../values/arriving-types.ts';
 import { checked } from '../values/checks.ts';
 import { markClass, messageOf } from '../values/errors.ts';
 import type { Value } from '../values/fields.ts';
-import { ownAttempts, RETRY_HEADERS } from './retry-rules.ts';
+import { ownAttempts } from './retry-rules.ts';
 
 /** The header by which job queues recognise duplicates, unless they name another. */
 export const ID_HEADER = 'x-deduplication-header';

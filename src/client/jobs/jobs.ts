@@ -361,12 +361,9 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   }
 
   #checkAttempts(attempts: number): void {
-    const { warn } = this.#broker.link.notices;
     const [name, allowed] = [this.queue.name, attemptsOf(this.#arguments)];
     if (attempts > allowed)
       throw invalid(`a job asks for ${attempts} attempts, but queue '${name}' allows only ${allowed}`);
-    if (attempts === 1 && allowed > 1 && this.#arguments['x-circuit-breaker'] !== undefined)
-      warn(`a job with one attempt cannot open the circuit of queue '${name}', and fails in an outage`);
   }
 
   #refuse(option: string, needed: string): never {

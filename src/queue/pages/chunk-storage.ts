@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import type { Digest } from '../../lib/digest.ts';
+import type { OwnRetries } from '../../message/own-retries.ts';
 import { CHUNK_REFERENCES, CHUNK_STORAGES_KEPT, SMALL_STORAGES_KEPT, SUSPECT_CRASHES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { ArrivingMessage } from './arriving-message.ts';
@@ -126,6 +127,8 @@ export class ChunkStorage {
   barriers: Uint8Array | undefined = undefined;
   /** The release that a worker must have for the message; empty: any. Absent while no message needs one. */
   needs: string[] | undefined = undefined;
+  /** Three numbers for each message: the values of `OwnRetries` plus 1, or 0 for none. Absent until a message with some is delivered. */
+  ownRetries: Float64Array | undefined = undefined;
   /** Absent while no attempt has failed. */
   failures: FailureColumns | undefined = undefined;
   /** The stack traces of the messages' last failures. Undefined until a failure in this chunk has one. */
@@ -160,6 +163,7 @@ export class ChunkStorage {
     this.delayEnds = original.delayEnds?.slice();
     this.retries = original.retries?.slice();
     this.copies = original.copies?.slice();
+    this.ownRetries = original.ownRetries?.slice();
     this.deferrals = original.deferrals?.slice();
     if (original.failures !== undefined) this.failureColumns().copyFrom(original.failures);
     if (original.stackTraces !== undefined) this.stackTraceColumns().copyFrom(original.stackTraces);
@@ -199,6 +203,7 @@ export class ChunkStorage {
     if (this.retries !== undefined) this.retries[slot] = 0;
     if (this.copies !== undefined) this.copies[slot] = 0;
     this.tracked?.fill(0, slot * 3, slot * 3 + 3);
+    this.ownRetries?.fill(0, slot * 3, slot * 3 + 3);
   }
 
   copyFrom(other: ChunkStorage): void {
@@ -220,6 +225,7 @@ export class ChunkStorage {
     if (other.deferrals !== undefined) this.deferralColumn().set(other.deferrals);
     if (other.retries !== undefined) this.retryColumn().set(other.retries);
     if (other.copies !== undefined) this.copyColumn().set(other.copies);
+    if (other.ownRetries !== undefined) this.#ownRetryColumn().set(other.ownRetries);
     if (other.messageGroups !== undefined) this.messageGroupColumns().copyFrom(other.messageGroups);
     if (other.turns !== undefined) this.turnColumn().set(other.turns);
     if (other.barriers !== undefined) this.barrierColumn().set(other.barriers);
@@ -249,6 +255,8 @@ export class ChunkStorage {
     if (other.deferrals !== undefined) this.deferralColumn()[to] = other.deferrals[from]!;
     if (other.retries !== undefined) this.retryColumn()[to] = other.retries[from]!;
     if (other.copies !== undefined) this.copyColumn()[to] = other.copies[from]!;
+    if (other.ownRetries !== undefined)
+      this.#ownRetryColumn().set(other.ownRetries.subarray(from * 3, from * 3 + 3), to * 3);
     if (other.messageGroups !== undefined) this.messageGroupColumns().copySlot(to, other.messageGroups, from);
     if (other.turns !== undefined) this.turnColumn()[to] = other.turns[from]!;
     if (other.barriers !== undefined) this.barrierColumn()[to] = other.barriers[from]!;
@@ -414,6 +422,25 @@ export class ChunkStorage {
     return this.copies;
   }
 
+  #ownRetryColumn(): Float64Array {
+    this.ownRetries ??= new Float64Array(this.capacity * 3);
+    return this.ownRetries;
+  }
+
+  setOwnRetries(slot: number, { attempts = -1, retryAfterMs = -1, retryMultiplier = -1 }: OwnRetries): void {
+    this.#ownRetryColumn().set([attempts + 1, retryAfterMs + 1, retryMultiplier + 1], slot * 3);
+  }
+
+  /** Undefined: the message has no attempts or delays of its own. */
+  ownRetriesAt(slot: number): OwnRetries | undefined {
+    const stored = this.ownRetries?.subarray(slot * 3, slot * 3 + 3);
+    if (stored === undefined || stored.every(value => value === 0)) return undefined;
+    const [attempts, retryAfterMs, retryMultiplier] = Array.from(stored, value =>
+      value === 0 ? undefined : value - 1,
+    );
+    return { attempts, retryAfterMs, retryMultiplier };
+  }
+
   retriesAt(slot: number): number {
     return (this.retries?.[slot] ?? 0) & ~IS_DELAYED_RETRY;
   }
@@ -555,6 +582,7 @@ export class ChunkPool {
     storage.deferrals = undefined;
     storage.retries = undefined;
     storage.copies = undefined;
+    storage.ownRetries = undefined;
     storage.messageGroups = undefined;
     storage.turns = undefined;
     storage.barriers = undefined;

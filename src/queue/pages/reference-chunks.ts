@@ -6,6 +6,7 @@ import type { PageKey } from '../../raft/checkpoint.ts';
 import { storedGroup } from '../commands/group-number.ts';
 import { CHUNK_REFERENCES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
+import { storedRetries } from '../commands/stored-retries.ts';
 import type { ArrivingMessage } from './arriving-message.ts';
 import { PageKind, StatePage } from './checkpoint-pages.ts';
 import { CAPACITIES, type ChunkPool, ChunkStorage, hasDueTime, ReferenceState } from './chunk-storage.ts';
@@ -65,6 +66,9 @@ const DEFERRING = 0x8000;
 const RETRYING = 0x4000;
 /** Flag in the number of passed positions on a chunk's page: each reference is followed by its value in `copies`. */
 const COPYING = 0x2000;
+
+/** Added to the generation on a chunk's page: each reference is followed by its own attempts and delays. */
+const OWN_RETRIES = 0x8000_0000;
 
 /** `shares` of a reference to a large message. Its `positions` contain the id in `LargeMessages`. */
 export const LARGE = 0;
@@ -207,8 +211,9 @@ export class ReferenceChunk extends StatePage {
   encode(out: ByteWriter): void {
     out.u48(this.queue);
     out.u48(this.number);
-    out.u32(this.generation);
     const storage = this.storage;
+    const hasOwnRetries = storage?.ownRetries !== undefined && this.#hasOwnRetries(storage);
+    out.u32(this.generation + (hasOwnRetries ? OWN_RETRIES : 0));
     const isDeferring = storage?.deferrals !== undefined && this.#hasSome(storage, storage.deferrals, 0);
     const isRetrying = storage?.retries !== undefined && this.#hasSome(storage, storage.retries, 0);
     const hasCopies = storage?.copies !== undefined && this.#hasSome(storage, storage.copies, 0);
@@ -266,6 +271,7 @@ export class ReferenceChunk extends StatePage {
       if (isDeferring) out.f64(storage.deferrals![i]!);
       if (isRetrying) out.u16(storage.retries![i]!);
       if (hasCopies) out.f64(storage.copies![i]!);
+      if (hasOwnRetries) storedRetries.write(out, storage.ownRetriesAt(i) ?? {});
       if (isNeeding) out.string(storage.needs![i]!);
     }
   }
@@ -276,12 +282,18 @@ export class ReferenceChunk extends StatePage {
     return false;
   }
 
+  #hasOwnRetries(storage: ChunkStorage): boolean {
+    for (let i = 0; i < this.slots; i++)
+      if (storage.states[i] !== ReferenceState.gone && storage.ownRetriesAt(i) !== undefined) return true;
+    return false;
+  }
+
   static decode(from: ByteReader, pool: ChunkPool): ReferenceChunk {
     const [queue, number, generation] = [queueId(from.u48()), from.u48(), from.u32()];
     const passed = from.u16();
     const flagged = from.u16();
     const priority = (flagged & PRIORITIZED) === 0 ? 0 : from.u8();
-    const chunk = new ReferenceChunk(queue, number, generation, priority);
+    const chunk = new ReferenceChunk(queue, number, generation % OWN_RETRIES, priority);
     chunk.origin += passed & ~(DEFERRING | RETRYING | COPYING);
     chunk.count = flagged & ~(UNCOUNTED | PRIORITIZED | NEEDING);
     const isNeeding = (flagged & NEEDING) !== 0;
@@ -318,6 +330,7 @@ export class ReferenceChunk extends StatePage {
       if ((passed & DEFERRING) !== 0) storage.deferralColumn()[i] = from.f64();
       if ((passed & RETRYING) !== 0) storage.retryColumn()[i] = from.u16();
       if ((passed & COPYING) !== 0) storage.copyColumn()[i] = from.f64();
+      if (generation >= OWN_RETRIES) storage.setOwnRetries(i, storedRetries.read(from));
       if (isNeeding) storage.setNeed(i, from.string());
       // An operator has let all consumers have the message.
       else if (state === ReferenceState.reserved) storage.needColumn();

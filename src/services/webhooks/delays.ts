@@ -1,22 +1,17 @@
 import { ExpiringCache } from '../../lib/brief-memory.ts';
 
-/** The delays after failures, if the queue has none. Each one is twice as long as the previous one. */
-const RETRY_MS_MIN = 5_000;
-export const RETRY_MS_MAX = 300_000;
+/** The longest delay of a message for which its endpoint has no slot. */
+const DEFER_MS_MAX = 300_000;
 /** The first delay of a message for which its endpoint has no slot. */
 const DEFER_MS_MIN = 1_000;
-/** Delays are shortened at random by up to this part, so that messages that failed together are not sent together. */
+/** Delays are shortened at random by up to this part, so that messages that were deferred together are not sent together. */
 const JITTER = 0.25;
 /** The maximum number of URLs whose backlog is remembered. */
 const URLS_MAX = 10_000;
 
 /** `chance`: a random number from 0 to 1. */
 const withJitter = (delayMs: number, chance: number): number =>
-  Math.ceil(Math.min(delayMs, RETRY_MS_MAX) * (1 - JITTER * chance));
-
-/** The delay of a message that has failed after this number of earlier failures. */
-export const retryDelayMs = (failures: number, chance: number): number =>
-  withJitter(RETRY_MS_MIN * 2 ** failures, chance);
+  Math.ceil(Math.min(delayMs, DEFER_MS_MAX) * (1 - JITTER * chance));
 
 /**
  * The delays of messages that return to their queue without a call. They grow while a URL has a backlog, because each delivery takes time

@@ -1,13 +1,14 @@
 import { createHash } from 'node:crypto';
 import { forEveryRelease } from '../../broker/arguments/consumer-arguments.ts';
-import { delaysFailures } from '../../broker/arguments/retry-delay.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { type Delivery, type Failure, NO_OFFSET, type SettleHow } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
+import { KEPT_DELAY_MS, keepsAtLimit, resultOfFailure } from '../../broker/session/consuming/safe-defaults.ts';
 import { randomId } from '../../lib/random-id.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { failureReason } from '../../message/failure-reason.ts';
 import type { FieldTable } from '../../message/field-table.ts';
+import { isSingleAttempt, type OwnRetries } from '../../message/own-retries.ts';
 import { type BasicProperties, decodeProperties } from '../../message/properties.ts';
 import { SHARED_WEBHOOK_TAG, WEBHOOK_TAG } from '../../message/shovel-tags.ts';
 import { shortened } from '../../message/text.ts';
@@ -27,7 +28,7 @@ import type { ShovelDependencies, ShovelProgress } from '../pump/work.ts';
 import { blamesMessage, type CallResult, verdictOf } from './answers.ts';
 import { callHeaders, customerKeyIn, textOf } from './call-headers.ts';
 import { BYTES_MAX, type Callable, CallSlots } from './call-slots.ts';
-import { Deferrals, RETRY_MS_MAX, retryDelayMs } from './delays.ts';
+import { Deferrals } from './delays.ts';
 import { type Endpoint, type EndpointCall, Endpoints } from './endpoints.ts';
 import { FailedCalls } from './failed-calls.ts';
 import { HttpCaller, type HttpCallerDependencies } from './http-caller.ts';
@@ -66,6 +67,7 @@ interface Taken {
   /** The numbers of earlier failures, and of returns without one. */
   readonly failures: number;
   readonly returns: number;
+  readonly own: OwnRetries | undefined;
   /** Identifies the message in each delivery, on any node. Undefined if its slot in the queue is unknown. */
   readonly place: string | undefined;
 }
@@ -159,7 +161,7 @@ export class Webhook {
     const [nowMs, wallMs] = [clock.monotonicMs(), clock.wallMs()];
     const all = this.#endpoints.backingOff();
     const resting = all.slice(0, BACKING_OFF_MAX).map(one => ({ ...one, sinceMs: wallMs - (nowMs - one.sinceMs) }));
-    const kept = this.#kept !== undefined && nowMs - this.#kept.atMs < 2 * RETRY_MS_MAX ? this.#kept : undefined;
+    const kept = this.#kept !== undefined && nowMs - this.#kept.atMs < 2 * KEPT_DELAY_MS ? this.#kept : undefined;
     return {
       ...this.#stateWith(all[0] && `${all[0].endpoint} has an open circuit: ${all[0].reason}`, nowMs),
       ...uris,
@@ -329,10 +331,10 @@ export class Webhook {
   // ---- From a delivery to its call ----
 
   #take(source: Source, delivery: Delivery): void {
-    const { consumer, deliveryCount: failures, releases: returns, offset, part } = delivery;
+    const { consumer, deliveryCount: failures, releases: returns, ownRetries: own, offset, part } = delivery;
     const place = offset === NO_OFFSET || part === undefined ? undefined : `${part.id}.${part.moves ?? 0}.${offset}`;
     const message = messageOf(delivery);
-    const taken: Taken = { source, consumer, message, failures, returns, place };
+    const taken: Taken = { source, consumer, message, failures, returns, own, place };
     this.#bytes += message.bodyBytes;
     if (this.#isStopping) this.#settle(taken, 'spare');
     else this.#dispatch(taken);
@@ -349,7 +351,7 @@ export class Webhook {
         { message: taken.place ?? '', reason: address.error, beganMs: nowMs, isOfEndpoint: false },
         nowMs,
       );
-      this.#giveUp(taken, address.error);
+      this.#fail(taken, 'discard', address.error);
       return;
     }
     const endpoint = endpointOf(address.value, customerKeyIn(properties.headers, this.#destination));
@@ -466,8 +468,10 @@ export class Webhook {
     // The credit must end before the message returns.
     this.#reconcile();
     const askedMs = verdict.how === 'later' ? (verdict.pauseMs ?? 0) : 0;
-    if (verdict.how === 'discard') this.#giveUp(job, verdict.reason);
-    else if (counts) this.#fail(job, verdict.reason, askedMs);
+    // The request may have had its effect, although the endpoint backs off.
+    const mustNotRepeat = isSingleAttempt(job.own) && verdict.how === 'fail' && verdict.down !== 'host';
+    if (verdict.how === 'discard') this.#fail(job, 'discard', verdict.reason);
+    else if (counts || mustNotRepeat) this.#fail(job, 'fail', verdict.reason, askedMs);
     else {
       const isSuspect = verdict.how === 'later' || call.probes.length > 0 || job.failures > 0;
       const backoffMs = Math.ceil(Math.max(askedMs, this.#endpoints.probeInMs(job.endpoint, nowMs)));
@@ -477,28 +481,17 @@ export class Webhook {
     }
   }
 
-  /** The attempt counts. The queue decides when the next one follows, unless the endpoint has asked for a time. */
-  #fail(taken: Taken, reason: string, askedMs: number): void {
-    const { deliveryLimit, retries } = this.#configOf(taken.source) ?? {};
-    if (deliveryLimit !== undefined && taken.failures >= deliveryLimit) {
-      this.#giveUp(taken, reason, 'fail');
-      return;
+  /** The attempt counts. The queue decides whether another one follows, and when, unless the endpoint has asked for a time. */
+  #fail(taken: Taken, how: 'fail' | 'discard', reason: string, askedMs = 0): void {
+    const config = this.#configOf(taken.source);
+    const result = config && resultOfFailure(config, how, taken);
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (result === 'kept') this.#kept = { queue: taken.source.name, atMs: nowMs, reason };
+    if (result === 'dead-lettered') {
+      this.#countDown();
+      this.#failing.gaveUp(nowMs);
     }
-    const pauseMs = askedMs || (delaysFailures(retries) ? 0 : retryDelayMs(taken.failures, Math.random()));
-    this.#settle(taken, 'fail', { pauseMs, reason: failureReason(reason) });
-  }
-
-  /** The message becomes a dead letter. A queue without a dead-letter exchange would drop it, so it stays there. */
-  #giveUp(taken: Taken, reason: string, how: 'discard' | 'fail' = 'discard'): void {
-    if (this.#configOf(taken.source)?.deadLetter === undefined) {
-      this.#kept = { queue: taken.source.name, atMs: this.#deps.clock.monotonicMs(), reason };
-      const pauseMs = retryDelayMs(Number.POSITIVE_INFINITY, Math.random());
-      this.#settle(taken, 'release', { pauseMs, reason: failureReason(reason), isRecorded: true });
-      return;
-    }
-    this.#countDown();
-    this.#failing.gaveUp(this.#deps.clock.monotonicMs());
-    this.#settle(taken, how, { reason: failureReason(reason) });
+    this.#settle(taken, how, { pauseMs: askedMs, reason: failureReason(reason), safeDefaults: true });
   }
 
   #configOf({ vhost, name: queue }: Source): QueueConfig | undefined {
@@ -508,7 +501,7 @@ export class Webhook {
   /** Whether the queue dead-letters a message that has failed too often. */
   get #givesUp(): boolean {
     const config = this.#line.end && this.#configOf(this.#line.end);
-    return config?.deliveryLimit !== undefined && config.deadLetter !== undefined;
+    return config?.deliveryLimit !== undefined && keepsAtLimit(config);
   }
 
   #settle({ source, consumer, message: { tag, bodyBytes } }: Taken, how: SettleHow, failure?: Failure): void {

@@ -3,7 +3,7 @@ import { StoredIdentity } from '../../../src/broker/access/stored-users.ts';
 import type { BrokerConnection, BrokerSession, Delivery, Result } from '../../../src/broker/port/broker.ts';
 import { brokerErrorText } from '../../../src/broker/port/broker-error.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
-import { addRetryHeaders, ownAttempts, ownDelayMs } from '../../../src/client/jobs/retry-rules.ts';
+import { addRetryHeaders } from '../../../src/client/jobs/retry-rules.ts';
 import { assert } from '../../../src/lib/assert.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
 import { failedQueueOf } from '../../../src/message/failed-queue.ts';
@@ -161,16 +161,8 @@ export async function runKeyedJobs(seed: number, count: number) {
           const isDone = world.nowMs > job.outageUntilMs && (isProbe || attempt > job.fails);
           running.delete(end);
           end(world.nowMs, isDone);
-          const failure = { reason: 'the bank is down', pauseMs: ownDelayMs(headers, attempt, {}) };
           if (isDone) session.settle(1, number, number, 'settle');
-          else
-            session.settle(
-              1,
-              number,
-              number,
-              attempt >= ownAttempts(headers) && !isProbe ? 'discard' : 'fail',
-              failure,
-            );
+          else session.settle(1, number, number, 'fail', { reason: 'the bank is down' });
         });
       });
       void consume(session, queue, 20);

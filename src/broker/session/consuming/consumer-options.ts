@@ -1,4 +1,6 @@
+import { roleOf } from '../../../message/shovel-tags.ts';
 import { workerWithRelease } from '../../arguments/consumer-arguments.ts';
+import { isStream } from '../../arguments/queue-type.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { ConsumeRequest, Delivery, SessionListener } from '../../port/broker.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
@@ -34,9 +36,11 @@ export interface ClientOutput {
 /** What the partitions of a client's consumer have in common: it follows from the request, the queue and the session. */
 export interface ConsumerOptions extends ClientOutput {
   readonly request: ConsumeRequest;
-  readonly gateway: Pick<ClusterGateway, 'changed' | 'settings'>;
+  readonly gateway: Pick<ClusterGateway, 'changed' | 'settings' | 'version'>;
   readonly life: ConsumerLife;
   readonly isCountShown: boolean;
+  /** Whether the client runs jobs that can fail. It does not if it reads a stream, does not acknowledge, or only moves messages. */
+  readonly runsJobs: boolean;
   /** The name of the worker for shards, with its release. */
   readonly worker: string | undefined;
   /** Translates settlements of the client for the shard. */
@@ -57,7 +61,7 @@ export function consumerOptions(
   queue: QueueRecord,
   request: ConsumeRequest,
   deps: ClientOutput & {
-    readonly gateway: Pick<ClusterGateway, 'changed' | 'settings'>;
+    readonly gateway: Pick<ClusterGateway, 'changed' | 'settings' | 'version'>;
     readonly node: { readonly parked: ParkedDeliveries; readonly monotonicMs: () => number };
     readonly traffic: Traffic;
     readonly work: SessionWork;
@@ -76,6 +80,7 @@ export function consumerOptions(
     isolated,
     life: new ConsumerLife(node.monotonicMs, deps.work),
     isCountShown: settings.showsCount(queue),
+    runsJobs: !request.autoAck && !isStream(queue.arguments) && !roleOf(request.tag).isCarrier,
     worker: name || undefined,
     // The returned messages of internal sessions did not fail.
     settlements: new Settlements(worker && name),

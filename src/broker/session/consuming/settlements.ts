@@ -3,7 +3,7 @@ import { Settlement } from '../../../queue/commands/commands.ts';
 import { NO_TERMS, type SettleTerms } from '../../../queue/commands/settle-terms.ts';
 import type { ClientEnd, Failure, LeasedSettle, SettleHow } from '../../port/broker.ts';
 
-const SETTLEMENTS: Readonly<Record<SettleHow, Settlement>> = {
+export const SETTLEMENTS: Readonly<Record<SettleHow, Settlement>> = {
   settle: Settlement.settle,
   neutral: Settlement.neutral,
   take: Settlement.taken,

@@ -1,4 +1,5 @@
 import { reached } from '../../../lib/reached.ts';
+import { isSingleAttempt } from '../../../message/own-retries.ts';
 import { Settlement } from '../../commands/commands.ts';
 import {
   CIRCUIT_OPEN_MAX_MS,
@@ -24,6 +25,7 @@ import { hasFailed } from './retry-pause.ts';
  * 3. A successful probe closes the circuit. Another success removes one message from the row, and closes the circuit if fewer than N are left.
  * 4. A new probe that fails, or a failed one that succeeds, shows an outage: the failures of the row are forgiven, and it stays empty.
  * 5. A consumer that has added N messages to rows without a success of its own is half-open: it gets only probes.
+ * 6. A job that asks for a single attempt counts like any other, but its failure is never excused.
  */
 
 /** A message that a consumer holds, in slot `i` of its chunk. */
@@ -100,10 +102,10 @@ function opens({ circuit, config }: QueueState, attempt: Attempt): boolean {
 
 /** How the attempt counts for its message. Changes nothing. */
 export function excused(state: ShardState, attempt: Attempt): Settlement {
-  const { consumer, outcome, isLast } = attempt;
+  const { consumer, chunk, i, outcome, isLast } = attempt;
   const queue = consumer.queue!;
   const circuit = queue.circuit!;
-  if (!hasFailed(outcome)) return outcome;
+  if (!hasFailed(outcome) || isSingleAttempt(chunk.storage!.ownRetriesAt(i))) return outcome;
   if (circuit.isOpen) {
     const counts = !hasPatience(state, circuit) || (joinsRow(circuit, attempt) && !isLast);
     return counts ? outcome : Settlement.released;

@@ -1,4 +1,5 @@
 import { reached } from '../../../lib/reached.ts';
+import { hasUsedOwnAttempts } from '../../../message/own-retries.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { LAST_ATTEMPT, SUSPECT_BYTES_MAX, SUSPECT_CRASHES } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
@@ -25,9 +26,14 @@ import type { ShardState } from '../../state/shard-state.ts';
 export const maySuspect = ({ isExclusive }: QueueConsumer, { lengths }: ChunkStorage, i: number): boolean =>
   !isExclusive && lengths[i]! <= SUSPECT_BYTES_MAX;
 
-/** Whether another failure would take the message to the delivery limit. */
-export const isLastAttempt = ({ config: { deliveryLimit } }: QueueState, storage: ChunkStorage, i: number): boolean =>
-  deliveryLimit !== undefined && storage.countedFailuresAt(i) >= deliveryLimit;
+/** Whether another failure would take the message to its own limit of attempts, or to the delivery limit of its queue. */
+export function isLastAttempt({ config: { deliveryLimit } }: QueueState, storage: ChunkStorage, i: number): boolean {
+  const failures = storage.countedFailuresAt(i);
+  return (
+    (deliveryLimit !== undefined && failures >= deliveryLimit) ||
+    hasUsedOwnAttempts(storage.ownRetriesAt(i), failures + 1)
+  );
+}
 
 /** The effect on a message of a graceful shutdown that counts as a crash. */
 export function shutdownOf(consumer: QueueConsumer, storage: ChunkStorage, i: number): Settlement {

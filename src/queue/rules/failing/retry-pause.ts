@@ -1,4 +1,5 @@
 import { DELAY_MAX_MS } from '../../../message/delay-header.ts';
+import { hasUsedOwnAttempts, type OwnRetries } from '../../../message/own-retries.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { CIRCUIT_RETRY_MS } from '../../commands/limits.ts';
 import type { QueueConfig, Retries } from '../../commands/queue-config.ts';
@@ -31,17 +32,32 @@ function isPaused({ type }: Retries, how: Settlement): boolean {
   }
 }
 
+/** The queue's delays with those of the job in their place. They apply even if the queue delays no failures, and are constant by default. */
+function delaysOf(queue: Retries | undefined, own: OwnRetries | undefined): Retries | undefined {
+  if (own === undefined || (own.retryAfterMs ?? own.retryMultiplier) === undefined) return queue;
+  const minMs = own.retryAfterMs ?? queue?.minMs ?? 0;
+  return {
+    type: queue?.type === 'all' || queue?.type === 'failed' ? queue.type : undefined,
+    minMs: minMs || undefined,
+    multiplier: own.retryMultiplier ?? queue?.multiplier ?? 1,
+    maxMs: Math.max(minMs, queue?.maxMs ?? DELAY_MAX_MS),
+    jitter: queue?.jitter,
+  };
+}
+
 /**
  * The delay of a returned message. `attempts`: the number of its failures, including this one. `position`: its place in the queue, from
  * which every replica derives the same random part.
  */
 export function pauseMsOf(
-  { retries, circuitBreaker }: QueueConfig,
+  config: Pick<QueueConfig, 'retries' | 'circuitBreaker'>,
   how: Settlement,
   attempts: number,
   position: number,
+  own?: OwnRetries,
 ): number {
-  const leastMs = circuitBreaker !== undefined && hasFailed(how) ? CIRCUIT_RETRY_MS : 0;
+  const retries = delaysOf(config.retries, own);
+  const leastMs = config.circuitBreaker !== undefined && hasFailed(how) ? CIRCUIT_RETRY_MS : 0;
   if (retries?.minMs === undefined || !isPaused(retries, how)) return leastMs;
   const { type, minMs, multiplier, jitter = 0 } = retries;
   const step = Math.max(1, attempts);
@@ -58,9 +74,10 @@ export const jitterOf = (seed: number): number => (Math.imul(seed, 0x9e3779b1) >
  * The maximum delay of a message that is returned after `failed` earlier failures. The nodes of consumers use it, because they know neither
  * the place of the message nor the random part. 0: there is no delay, or the queue gives the message up.
  */
-export function longestPauseMs(config: QueueConfig, how: Settlement, failed: number): number {
+export function longestPauseMs(config: QueueConfig, how: Settlement, failed: number, own?: OwnRetries): number {
   const { deliveryLimit, retries } = config;
   const isFailure = countsAsAttempt(config, how);
   if (isFailure && deliveryLimit !== undefined && failed >= deliveryLimit) return 0;
-  return pauseMsOf({ ...config, retries: { ...retries, jitter: 0 } }, how, isFailure ? failed + 1 : failed, 0);
+  if (isFailure && hasUsedOwnAttempts(own, failed + 1)) return 0;
+  return pauseMsOf({ ...config, retries: { ...retries, jitter: 0 } }, how, isFailure ? failed + 1 : failed, 0, own);
 }

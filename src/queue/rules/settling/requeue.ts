@@ -84,5 +84,5 @@ function countAttempt(state: ShardState, { consumer, chunk, i, countsAs }: Fate,
   countReturn(state, storage, i, countsAsAttempt(queue.config, countsAs));
   if (countsAs === Settlement.lost || countsAs === Settlement.ended) countCrash(consumer, storage, i);
   if (countsAs === Settlement.postponed || askedMs > 0) return askedMs;
-  return pauseMsOf(queue.config, countsAs, storage.countedFailuresAt(i), chunk.positionAt(i));
+  return pauseMsOf(queue.config, countsAs, storage.countedFailuresAt(i), chunk.positionAt(i), storage.ownRetriesAt(i));
 }

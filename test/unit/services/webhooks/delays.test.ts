@@ -1,13 +1,5 @@
 import { expect, it } from 'vitest';
-import { Deferrals, retryDelayMs } from '../../../../src/services/webhooks/delays.ts';
-
-it('the delays after failures grow from 5 seconds to 5 minutes, with a random part', () => {
-  expect([0, 1, 20].map(failures => [retryDelayMs(failures, 1), retryDelayMs(failures, 0)])).toEqual([
-    [3_750, 5_000],
-    [7_500, 10_000],
-    [225_000, 300_000],
-  ]);
-});
+import { Deferrals } from '../../../../src/services/webhooks/delays.ts';
 
 it('a message of a backlog returns rarely, and soon again when the backlog has ended', () => {
   const deferrals = new Deferrals();
