@@ -41,6 +41,8 @@ export const DEATHS = 'x-death';
 export const FAILURE_REASON = 'x-failure-reason';
 export const FAILURE_WORKER = 'x-failure-worker';
 export const FAILURE_TRACE = 'x-failure-trace';
+/** The job's own progress in a dead letter, once a consumer of the dead letter has saved other progress; empty if the job had none. */
+export const PROGRESS_AT_FAILURE = 'x-progress-at-failure';
 const COUNT = 'count';
 /** The position of the count among the fields of a death: see `withPastDeaths`. */
 type CountPosition = 'first' | 'last';
@@ -76,6 +78,8 @@ export function deadLetterOf(bytes: Uint8Array, death: Death): DeadLetter {
     if (deaths.length > 0) setDeaths(headers, death, deaths);
     else headers.delete(DEATHS);
     setFailure(headers, death);
+    // A job that a shovel has brought back may have saved further steps since.
+    headers.delete(PROGRESS_AT_FAILURE);
     // `QUEUE_DELAYS` tells a worker that the queue has delayed this retry, so that the worker need not wait for its `eta`. A retry that
     // is dead-lettered by a TTL or a length limit may not be due yet, so it loses that header.
     if (!OF_CLIENTS.has(death.reason)) headers.delete(QUEUE_DELAYS);
@@ -127,6 +131,12 @@ export function withPastDeaths(headers: FieldTable): FieldTable {
 }
 
 const isPast = (entry: FieldTable): boolean => entry.keys().next().value !== COUNT;
+
+/** Whether a queue has dead-lettered the message since it was last published or moved. */
+export function isDeadLetter(headers: FieldTable | undefined): boolean {
+  const deaths = headers?.get(DEATHS);
+  return deaths?.type === 'array' && deaths.value.some(entry => entry.type === 'table' && !isPast(entry.value));
+}
 
 /** How often consumers have given the message up, since it was published last. */
 export function deathsByClients(headers: FieldTable | undefined): number {

@@ -1,8 +1,9 @@
 import { ByteWriter, utf8Decode } from '../lib/bytes.ts';
-import { PROPERTIES_BYTES_MAX } from './death-headers.ts';
-import type { FieldTable } from './field-table.ts';
+import { isDeadLetter, PROGRESS_AT_FAILURE, PROPERTIES_BYTES_MAX } from './death-headers.ts';
+import { queueOfFailed } from './failed-queue.ts';
+import { type FieldTable, text, textOf } from './field-table.ts';
 import { decodeMessageBlock, messageBlockBytes, writeMessageBlock } from './message-block.ts';
-import { decodeProperties, encodeProperties } from './properties.ts';
+import { type BasicProperties, decodeProperties, encodeProperties } from './properties.ts';
 
 /** The header with the progress that an earlier consumer has stored. */
 export const PROGRESS = 'x-progress';
@@ -29,9 +30,34 @@ export function withNotes(block: Uint8Array, { progress, annotations }: NoteBloc
   if (progress === undefined && annotations === undefined) return block;
   const headers = new Map(annotations && decodeProperties(decodeMessageBlock(annotations).properties)!.headers);
   if (progress !== undefined) {
-    headers.set(PROGRESS, { type: 'string', value: textOfNote(progress) });
+    headers.set(PROGRESS, text(textOfNote(progress)));
+    const ofJob = progressOfFailedJob(block);
+    if (ofJob !== undefined) headers.set(PROGRESS_AT_FAILURE, text(ofJob));
   }
   return withHeaders(block, headers);
+}
+
+/** The progress with which a dead letter has come into `NAME.failed`; empty: none. Undefined for other messages. */
+function progressOfFailedJob(block: Uint8Array): string | undefined {
+  const { routingKey, properties } = decodeMessageBlock(block);
+  if (queueOfFailed(utf8Decode(routingKey)) === undefined) return undefined;
+  const headers = decodeProperties(properties)?.headers;
+  if (!isDeadLetter(headers)) return undefined;
+  return textOf(headers!.get(PROGRESS_AT_FAILURE)) ?? textOf(headers!.get(PROGRESS)) ?? '';
+}
+
+/**
+ * The properties of a dead letter that runs again. What a consumer of `NAME.failed` has saved is dropped, because its steps have cleaned up
+ * after one failure, and must run again after the next one. Returns the same object if there is nothing to drop.
+ */
+export function withProgressOfJob(properties: BasicProperties): BasicProperties {
+  const ofJob = textOf(properties.headers?.get(PROGRESS_AT_FAILURE));
+  if (ofJob === undefined) return properties;
+  const headers = new Map(properties.headers);
+  headers.delete(PROGRESS_AT_FAILURE);
+  if (ofJob === '') headers.delete(PROGRESS);
+  else headers.set(PROGRESS, text(ofJob));
+  return { ...properties, headers };
 }
 
 export const withProbeMark = (block: Uint8Array): Uint8Array =>

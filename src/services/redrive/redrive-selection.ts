@@ -6,6 +6,7 @@ import { stayTexts } from '../../http-api/dry-runs.ts';
 import { withPastDeaths } from '../../message/death-headers.ts';
 import { type FirstLife, failureReasonIn, lastDeathOf, lastDeathReason } from '../../message/first-life.ts';
 import { isCeleryTask } from '../../message/job-name.ts';
+import { withProgressOfJob } from '../../message/note-headers.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../message/properties.ts';
 import { TASK_EXPIRED, withoutTaskHeaders } from '../../message/restarted-tasks.ts';
 import { encodeSentBack } from '../../message/sent-back.ts';
@@ -67,7 +68,7 @@ export class RedriveSelection {
   /** Undefined: the message stays. Restored messages have no failed attempts. */
   wayOf(message: PumpedMessage, past: MessagePast): RedriveTarget | undefined {
     const { from, to, writable, asTheyAre, withoutExpiration } = this.#request;
-    const known = decodeProperties(message.properties)!;
+    const known = withProgressOfJob(decodeProperties(message.properties)!);
     const way = redriveTarget(this.#gateway, { vhost: this.#task.vhost, from, to, writable }, known, message);
     if (typeof way === 'string') return this.stays(way);
     const { target, life } = way;

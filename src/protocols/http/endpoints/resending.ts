@@ -6,6 +6,7 @@ import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { failureReasonIn, firstLifeOf, lastDeathOf } from '../../../message/first-life.ts';
 import { decodeMessageBlock, type MessageOrigin } from '../../../message/message-block.ts';
+import { withProgressOfJob } from '../../../message/note-headers.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../../message/properties.ts';
 import { restartedProperties, withoutTaskHeaders } from '../../../message/restarted-tasks.ts';
 import { encodeSentBack } from '../../../message/sent-back.ts';
@@ -35,7 +36,7 @@ async function publishedAt({ management, path }: Call, queue: QueueRecord): Prom
   const row = place && orRefuse(await management.messages.one(queue, place));
   if (row === undefined) throw notFound(`message at '${path.position}'`);
   const block = decodeMessageBlock(row.block);
-  const known = decodeProperties(block.properties)!;
+  const known = withProgressOfJob(decodeProperties(block.properties)!);
   const [exchange, routingKey] = [utf8Decode(block.exchange), utf8Decode(block.routingKey)];
   const first = firstLifeOf(known, exchange, routingKey, name => management.messages.isPermanent(queue.vhost, name));
   return { row, known, ...(first ?? { exchange, routingKey, properties: known }) };
