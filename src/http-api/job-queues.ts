@@ -20,6 +20,8 @@ export type JobCounts = {
 /** A job in a list. `payload` has the job's data, and is absent if the data is larger than 512 KiB. */
 export type ListedJob = Partial<Payload> & {
   readonly id?: string;
+  /** The key that the job was published with, or the id of its schedule. */
+  readonly key?: string;
   /** The job's name, which is stored in the message property `type`. */
   readonly name?: string;
   readonly state: ListedState;

@@ -1,5 +1,31 @@
+import { jobIdOf } from './job-id.ts';
+
+/**
+ * A key keeps a second job out of a queue while the first one is in it. It names no job: a publisher sends the key as the message id, and
+ * its node gives the job an id of its own (`broker/session/publishing/own-ids.ts`). Before version 78, the key stayed the message id.
+ */
+
 /** The header with a job's key. */
 export const KEY_HEADER = 'x-warren-key';
 
-/** The header that differs for each job with a key, and for each run of a schedule with an id. */
+/** The header that repeats the id of a job with a key. Where the key is the message id, it has a random value instead. */
 export const RUN_HEADER = 'x-warren-run';
+
+/** The header with the name of the schedule in each of its messages. */
+export const SCHEDULE_HEADER = 'x-schedule';
+
+/** The header by which job queues recognise duplicates, unless they name another. */
+export const ID_HEADER = 'x-deduplication-header';
+
+/**
+ * The key of the job with this message id. `header` returns the value of a header. A handler may pass its headers on to a new job, so the
+ * key counts only if one of them repeats the id.
+ */
+export function keyOf(messageId: string | undefined, header: (name: string) => unknown): string | undefined {
+  if (!messageId) return undefined;
+  const [key, run] = [header(KEY_HEADER), header(RUN_HEADER)];
+  if (typeof key === 'string') return run === jobIdOf(messageId) || key === messageId ? key : undefined;
+  // Before version 78, the runs of a schedule with an id had no header for their key.
+  const isFixedRun = run !== undefined && run !== messageId && header(ID_HEADER) === messageId;
+  return isFixedRun && header(SCHEDULE_HEADER) !== undefined ? messageId : undefined;
+}

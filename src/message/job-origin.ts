@@ -4,7 +4,7 @@ export interface JobOrigin {
   readonly isUnique?: boolean;
   /** A schedule publishes the message, and wants to know that, too. */
   readonly isScheduled?: boolean;
-  /** The schedule gives all of its runs the same message id. */
+  /** The schedule gives all of its runs the same message id, and the node has not made that their key. */
   readonly isFixedRun?: boolean;
   /** The message is a dead letter of the queue in which it arrives. */
   readonly isDeadLetter?: boolean;
@@ -14,7 +14,7 @@ export interface JobOrigin {
   readonly isStep?: boolean;
   /** The message may be a retry under the id of its job. */
   readonly mayBeRetry?: boolean;
-  /** The message id is a key or the id of a schedule, so the state of that id may belong to another job. */
+  /** The job is from before version 78, and its id is a key or the id of a schedule. The state of that id may belong to another job. */
   readonly sharesId?: boolean;
 }
 

@@ -60,10 +60,21 @@ export interface JobFields {
   readonly origin?: JobOrigin | undefined;
   /** Undefined: the message submits its job. */
   readonly stage?: JobStage | undefined;
+  /** The key that the job holds while it is in the queue. Since version 78. */
+  readonly key?: JobAlias | undefined;
+  /** The id of the job in the queue's history that this one replays. Since version 78. */
+  readonly replayOf?: JobAlias | undefined;
   /** Set if the message is a duplicate exactly while a job with its key is in the queue. The window of ids does not apply to it. */
   readonly isKeyed?: boolean | undefined;
   /** Set for a retry that a worker has published with a delay, as opposed to a job that was published for later. */
   readonly isDelayedRetry?: boolean | undefined;
+}
+
+/** Another name by which a queue finds a job. */
+export interface JobAlias {
+  readonly digest: Digest;
+  /** The job's own id, which is a UUID. Queues otherwise know only digests. */
+  readonly jobId: string;
 }
 
 export interface NeededRelease {

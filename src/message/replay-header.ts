@@ -1,5 +1,5 @@
 import { PROPERTIES_BYTES_MAX } from './death-headers.ts';
-import type { FieldTable, FieldValue } from './field-table.ts';
+import type { FieldValue } from './field-table.ts';
 import { type BasicProperties, encodeProperties } from './properties.ts';
 
 /** The header of a replayed message that names the original one. */
@@ -15,11 +15,13 @@ export interface ReplayedFrom {
 
 /** The properties with the header `x-replayed-from`, or without it if clients could not receive them. */
 export function replayedProperties(properties: BasicProperties, { queue, offset, timeMs }: ReplayedFrom): Uint8Array {
-  const from: FieldTable = new Map<string, FieldValue>([
+  const from = new Map<string, FieldValue>([
     ['queue', { type: 'string', value: queue }],
     ['offset', { type: 'int64', value: BigInt(offset) }],
     ['time', { type: 'timestamp', value: BigInt(Math.floor(timeMs / 1_000)) }],
   ]);
+  const id = properties.messageId || properties.correlationId;
+  if (id) from.set('id', { type: 'string', value: id });
   const headers = new Map(properties.headers).set(REPLAYED_FROM, { type: 'table', value: from });
   const replayed = encodeProperties({ ...properties, headers });
   return replayed.length > PROPERTIES_BYTES_MAX ? encodeProperties(properties) : replayed;

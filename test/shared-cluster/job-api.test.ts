@@ -68,10 +68,11 @@ describe.concurrent('a key', () => {
       const during: boolean[] = [];
       for (let i = 0; i < 4; i++) {
         const job = await jobs.publish(i, { key: `page-${i % 3}` });
-        expect([job.isDuplicate, (await jobs.publish('twin', { key: job.id })).isDuplicate]).toEqual([false, true]);
-        const worker = jobs.work(async (data, { id, headers }) => {
-          if (id !== 'kept') during.push((await jobs.publish('twin', { key: id! })).isDuplicate);
-          runs.push(headers['x-warren-run']);
+        const twin = await jobs.publish('twin', { key: `page-${i % 3}` });
+        expect([job.isDuplicate, twin.isDuplicate, twin.id]).toEqual([false, true, job.id]);
+        const worker = jobs.work(async (data, { id, key }) => {
+          if (key !== undefined) during.push((await jobs.publish('twin', { key })).isDuplicate);
+          runs.push(id);
           return data;
         });
         expect(await job.result()).toBe(i);
@@ -82,6 +83,25 @@ describe.concurrent('a key', () => {
       expect(noticesOf(jobs.queue.name)).toEqual([]);
     },
   );
+
+  it('stands for its last job, while each handle keeps its own', async ({ expect }) => {
+    const jobs = await warren.jobs('named-keys');
+    const handles = [await jobs.publish('with an id', { id: 'k' })];
+    for (const data of ['first', 'second']) {
+      handles.push(await jobs.publish(data, { key: 'k' }));
+      await failAll(jobs);
+    }
+    expect(new Set(handles.map(({ id }) => id)).size).toBe(3);
+    expect(await listed(jobs, { id: 'k' })).toMatchObject([{ id: handles[2]!.id, key: 'k', data: 'second' }]);
+    expect(await jobs.retry({ state: 'failed', id: 'k' })).toBe(1);
+    const worker = jobs.work(data => data);
+    expect([await jobs.job('k').result(), await handles[2]!.result()]).toEqual(['second', 'second']);
+    await worker.stop();
+    const states = await Promise.all(handles.map(handle => handle.status()));
+    expect(states.map(({ state }) => state)).toEqual(['failed', 'failed', 'done']);
+    await handles[0]!.cancel();
+    expect(await listed(jobs, { state: 'failed' })).toMatchObject([{ data: 'first' }]);
+  });
 
   it('holds while its job is delayed, across groups, and until a cancellation or a purge', async ({ expect }) => {
     const jobs = await warren.jobs('held-keys', { groupHeader: 'customer' });
@@ -401,7 +421,7 @@ describe.concurrent('a job queue', () => {
     const jobs = await warren.jobs('retried');
     for (const id of 'abcde') await jobs.publish(id, { key: id });
     await failAll(jobs);
-    await (await jobs.publish('again', { key: 'e' })).cancel();
+    await jobs.job('e').cancel();
     const other = await warren.jobs('retried');
     const some = [jobs.retry({ state: 'failed', id: 'a' }), jobs.retry({ state: 'failed', id: 'b' })];
     expect(await Promise.all(some)).toEqual([1, 1]);

@@ -59,7 +59,7 @@ export class JobIndex {
       let columns: Columns | undefined;
       const mayMatch = (slot: number): boolean => {
         const tracked = stored.tracked?.[slot * 3];
-        if (tracked) return hashIn(tracked) === wanted;
+        if (tracked) return hashIn(tracked) === wanted || hashIn(stored.keys?.[slot * 3] ?? 0) === wanted;
         columns ??= this.#columnsOf(chunk);
         const { entries, positions, ids, keys } = columns;
         if (entries[slot] !== stored.entries[slot] || positions[slot] !== stored.positions[slot]) {

@@ -78,7 +78,7 @@ export interface JobOverviewDependencies extends AskingDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
   readonly messages: Pick<Messages, 'findIn' | 'one'>;
   readonly kept: Pick<KeptMessages, 'find'>;
-  readonly states: Pick<StateReads, 'read'>;
+  readonly states: Pick<StateReads, 'read' | 'jobIdOf'>;
 }
 
 export class JobOverview {
@@ -117,7 +117,12 @@ export class JobOverview {
     if (source === undefined || (position !== '' && parseMessagePosition(position) === undefined))
       return invalid(`after is '${request.after}', which is not a 'next' value`);
 
-    const found = await this.#find(access, queue, source, position, state, request.id);
+    const id =
+      request.id === undefined
+        ? undefined
+        : await this.#deps.states.jobIdOf(access, queue.vhost, queue.name, request.id);
+    if (id?.ok === false) return id;
+    const found = await this.#find(access, queue, source, position, state, id?.value);
     if (!found.ok) return found;
     const page = await this.#withWholeBodies(this.#queueOf(source, queue), found.value);
     if (!page.ok) return page;

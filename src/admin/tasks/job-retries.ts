@@ -12,6 +12,7 @@ import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { includesRetrying, type StateFilter } from '../../http-api/job-states.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
+import type { StateReads } from '../messages/state-reads.ts';
 import type { Redrives } from './redrives.ts';
 import type { TaskAdministration } from './task-administration.ts';
 
@@ -27,6 +28,7 @@ export interface JobRetryRequest {
 
 export interface JobRetryDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology'>;
+  readonly states: Pick<StateReads, 'jobIdOf'>;
   readonly tasks: Pick<TaskAdministration, 'ended' | 'unfinished'>;
   readonly redrives: Pick<Redrives, 'redrive' | 'retry'>;
 }
@@ -54,7 +56,9 @@ export class JobRetries {
     const refused = access.queue('read', queue) ?? access.store(name);
     if (refused !== undefined) return failed(refused);
     if (gateway.topology.queue(vhost, queue) === undefined) return succeeded(0);
-    const order = { vhost, queue, user, requestId, search: { where: id === undefined ? {} : { [JOB_ID]: id } } };
+    const jobId = id === undefined ? undefined : await this.#deps.states.jobIdOf(access, vhost, name, id);
+    if (jobId?.ok === false) return jobId;
+    const order = { vhost, queue, user, requestId, search: { where: jobId ? { [JOB_ID]: jobId.value } : {} } };
     const started = await (state === 'failed' ? redrives.redrive({ ...order, to: name }) : redrives.retry(order));
     if (!started.ok) {
       // The start may have been refused because another task runs on this queue. If that task is this user's, or ends within `WAIT_MS`,

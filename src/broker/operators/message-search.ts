@@ -16,6 +16,7 @@ import {
 import { jobIdOf } from '../../message/job-id.ts';
 import { isChordPoll, jobNameOf } from '../../message/job-name.ts';
 import type { MessageView } from '../../message/message-block.ts';
+import { keyIn } from '../../message/own-id.ts';
 import { type BasicProperties, decodeProperties } from '../../message/properties.ts';
 import { RouteCollector } from '../exchange-types/route-collector.ts';
 import { TopicTrie } from '../exchange-types/topic-trie.ts';
@@ -44,7 +45,7 @@ export type TimeSpan = readonly [fromMs: number, toMs: number];
 export interface MessageSearch {
   /**
    * Values of headers as texts. An empty value matches every message with the header. An empty name matches the value in any header, the
-   * message id and the correlation id. The name `JOB_ID` matches only the id of the job.
+   * message id and the correlation id. The name `JOB_ID` matches only the id or the key of the job.
    */
   readonly where?: Readonly<Record<string, string>> | undefined;
   /** Like `where`, but with several values for each header name. One value must match, or all of them if `isCertain` is set. */
@@ -122,7 +123,7 @@ export const soughtIn = (
   standing,
 });
 
-/** Stands for the id under which queues track a message, in place of the name of a header. */
+/** Stands for the id under which queues track a message, or its key, in place of the name of a header. */
 export const JOB_ID = '@id';
 /** Only this part of a body is searched. */
 export const SEARCHED_BODY_BYTES = 512 * 1024;
@@ -309,7 +310,8 @@ type Condition = (message: SoughtMessage) => boolean;
 
 const hasValue = (name: string, value: string): Condition => {
   if (name === JOB_ID)
-    return ({ properties }) => value === jobIdOf(properties.messageId || properties.correlationId || '');
+    return ({ properties: { messageId, correlationId, headers } }) =>
+      value === jobIdOf(messageId || correlationId || '') || value === keyIn(messageId, headers);
   if (name !== '') return hasHeader(name, value === '' ? () => true : text => text === value);
   return ({ properties: { headers, messageId = '', correlationId } }) =>
     value === messageId ||

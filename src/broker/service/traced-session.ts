@@ -5,8 +5,8 @@ import type {
   ConsumerHandle,
   Failure,
   GetResult,
+  OnPublishEnd,
   Publish,
-  PublishEnd,
   PublishResult,
   Result,
   SettleHow,
@@ -32,12 +32,12 @@ export class TracedSession extends GuardedSession {
     this.#queue = queue;
   }
 
-  override publish(publish: Publish, ended?: (end: PublishEnd) => void): PublishResult {
+  override publish(publish: Publish, ended?: OnPublishEnd): PublishResult {
     const measured = this.#spans.published(publish);
     if (measured === undefined) return super.publish(publish, ended);
-    const result = super.publish(publish, end => {
+    const result = super.publish(publish, (end, jobId) => {
       measured(end);
-      ended?.(end);
+      ended?.(end, jobId);
     });
     if (result !== 'routed') measured(result);
     return result;

@@ -4,6 +4,7 @@ import type { TakenMessage } from '../../http-api/messages.ts';
 import { at } from '../../http-api/paths.ts';
 import { printable } from '../../lib/printable.ts';
 import { PERSISTENT } from '../../message/delivery-mode.ts';
+import { ID_HEADER } from '../../message/job-key.ts';
 import { toJsonText } from '../../protocols/http/requests/json.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
@@ -28,23 +29,38 @@ function printBody({ payload, payload_encoding: encoding }: TakenMessage): void 
   }
 }
 
+/** The header by which a queue deduplicates. The message id needs none, and the publish reports a missing queue. */
+async function idHeaderOf(client: AdminClient, vhost: string, name: string): Promise<string> {
+  const path = at('queues/:vhost/:queue', vhost, nameInPath('QUEUE', name));
+  try {
+    const queue = await client.api('GET', `${path}?columns=arguments,effective_policy_definition`);
+    const header = queue.arguments?.[ID_HEADER] ?? queue.effective_policy_definition?.['deduplication-header'];
+    return typeof header === 'string' && header !== 'message-id' ? header : ID_HEADER;
+  } catch (error) {
+    if (error instanceof AdminError && error.code === status.NOT_FOUND) return ID_HEADER;
+    throw error;
+  }
+}
+
 async function publish({ positionals: [key, text], flags }: Given): Promise<number> {
   const [vhost, exchange, id] = [vhostIn(flags), flags.get('exchange') ?? '', flags.get('id')];
   if (exchange !== '' && flags.has('create'))
     return complain('--create and --exchange exclude each other; use warren queues declare and warren bindings add');
-  const headers = { ...objectIn(flags, 'headers'), ...Object.fromEntries(pairsOf(flags, 'header')) };
-  const properties = {
-    delivery_mode: PERSISTENT,
-    message_id: id,
-    content_type: flags.get('content-type'),
-    ...(Object.keys(headers).length > 0 && { headers }),
-  };
+  const given = { ...objectIn(flags, 'headers'), ...Object.fromEntries(pairsOf(flags, 'header')) };
   const body =
     text === undefined
       ? { payload: (await buffer(process.stdin)).toString('base64'), payload_encoding: 'base64' }
       : { payload: text, payload_encoding: 'string' };
   return withAdmin(flags, async client => {
     if (flags.has('create')) await createQueue(client, vhost, key!);
+    const headers: Record<string, unknown> = { ...(id && { [ID_HEADER]: id }), ...given };
+    if (id && exchange === '') headers[await idHeaderOf(client, vhost, key!)] ??= id;
+    const properties = {
+      delivery_mode: PERSISTENT,
+      message_id: id,
+      content_type: flags.get('content-type'),
+      ...(Object.keys(headers).length > 0 && { headers }),
+    };
     const path = at('exchanges/:vhost/:exchange/publish', vhost, exchangeInPath(exchange));
     const message = { ...body, routing_key: key, properties };
     const { routed } = await client.api('POST', path, message);
@@ -95,7 +111,7 @@ export const TRAFFIC_COMMANDS: readonly Command[] = [
       'With --exchange, the first word is the routing key. Without TEXT, the body is read from standard input. The message is persistent. The exit code is 1 if it is unroutable.',
     flags: [
       { name: 'exchange', value: 'EXCHANGE', help: 'publish to this exchange, with KEY as the routing key' },
-      { name: 'id', value: 'ID', help: 'message id' },
+      { name: 'id', value: 'ID', help: 'message id; a job queue stores each id once' },
       { name: 'content-type', value: 'TYPE', help: 'content type of the body, such as application/json' },
       { name: 'header', value: 'NAME=VALUE', help: 'header with a string; can be repeated', mayRepeat: true },
       { name: 'headers', value: 'JSON', help: 'headers of any type: {"x-delay":5000}' },

@@ -8,10 +8,11 @@ import { ownAttempts } from '../../client/jobs/retry-rules.ts';
 import type { FailureRules } from '../../gen/warren/v1/broker_pb.ts';
 import { newMessage } from '../../grpc-wire/message-wire.ts';
 import { oversizeText } from '../../message/dropped-result.ts';
+import { keyOf } from '../../message/job-key.ts';
 import { PROBE_MARK } from '../../message/note-headers.ts';
 import { shortened } from '../../message/text.ts';
 import { callId } from '../../service-definitions/shovel/webhook-signature.ts';
-import { ID_HEADER, inHeader, messageHeaders } from '../../services/webhooks/call-headers.ts';
+import { ID_HEADER, inHeader, JOB_KEY_HEADER, messageHeaders } from '../../services/webhooks/call-headers.ts';
 import type { HandlerAnswer } from './handler-call.ts';
 
 export const idOf = (job: Message): string | undefined => job.messageId || job.correlationId || undefined;
@@ -24,6 +25,8 @@ export function headersOf(job: Message): Record<string, string> {
   const headers = messageHeaders(job, job.body.length);
   const id = idOf(job);
   if (id !== undefined) headers[ID_HEADER] = callId(id);
+  const key = keyOf(job.messageId, name => job.headers[name]);
+  if (key !== undefined) headers[JOB_KEY_HEADER] = inHeader(key);
   if (job.type) headers['webhook-name'] = inHeader(job.type);
   headers['webhook-attempt'] = `${job.failures + 1}`;
   return headers;

@@ -6,7 +6,7 @@ import { type Link, pathOf } from '../link/link.ts';
 import { WarrenError } from '../values/errors.ts';
 import { parseJson } from '../values/json.ts';
 import { JSON_TYPE } from '../values/outgoing.ts';
-import type { JobQuestions } from './job-questions.ts';
+import type { Asker } from './job-questions.ts';
 import { progressIn } from './progress-text.ts';
 
 /** The state of a job or message, as recorded by a job queue or a queue with the option `track` (docs/use/job-state.md). */
@@ -101,15 +101,15 @@ function stateIn({
   };
 }
 
-export const messageState = (questions: JobQuestions, queue: string, id: string): Promise<MessageState> =>
+export const messageState = (questions: Asker, queue: string, id: string): Promise<MessageState> =>
   questions.ask({ action: JobAction.STATE, queue, id }).then(stateIn);
 
-export const cancelMessage = (questions: JobQuestions, queue: string, id: string): Promise<MessageState> =>
+export const cancelMessage = (questions: Asker, queue: string, id: string): Promise<MessageState> =>
   questions.ask({ action: JobAction.CANCEL, queue, id }).then(stateIn);
 
 /** Yields the present state of a message, and then each further one until the message has ended, or the signal is aborted. */
 export async function* watchMessage(
-  questions: JobQuestions,
+  questions: Asker,
   queue: string,
   id: string,
   signal?: AbortSignal,
@@ -155,7 +155,7 @@ export async function* watchMessage(
 
 /** Waits until the message has ended. */
 export async function messageResult(
-  questions: JobQuestions,
+  questions: Asker,
   queue: string,
   id: string,
   signal?: AbortSignal,

@@ -1,4 +1,4 @@
-import { KEY_HEADER } from '../../message/job-key.ts';
+import { ID_HEADER, KEY_HEADER, keyOf } from '../../message/job-key.ts';
 import { RETRY_HEADERS } from '../../message/own-retries.ts';
 import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts';
 import { PROGRESS } from '../job-state/progress.ts';
@@ -8,18 +8,17 @@ import { markClass, messageOf } from '../values/errors.ts';
 import type { Value } from '../values/fields.ts';
 import { ownAttempts } from './retry-rules.ts';
 
-/** The header by which job queues recognise duplicates, unless they name another. */
-export const ID_HEADER = 'x-deduplication-header';
-
 const OWN_HEADERS: ReadonlySet<string> = new Set([ID_HEADER, KEY_HEADER, ...Object.values(RETRY_HEADERS)]);
 
 /** The current attempt at a job. A worker's handler gets it as its second argument. */
 export interface Job {
   /**
-   * The job's id or key, which is the same in all attempts. It is undefined only if the job was published without an id, for example by an AMQP
-   * client.
+   * The job's id, which is the same in all attempts, and so suits as an idempotency key. It is undefined only if the job was published
+   * without an id, for example by an AMQP client.
    */
   readonly id: string | undefined;
+  /** The key that the job was published with, or the `id` of its schedule. Earlier and later jobs may have the same one. */
+  readonly key: string | undefined;
   /** The name that the job was published with, if any. */
   readonly name: string | undefined;
   /** When the job was published, in whole seconds by its publisher's clock. It is undefined if the publisher has set no timestamp. */
@@ -86,6 +85,10 @@ export class Attempt implements Job {
     return this.#message.messageId ?? this.#message.correlationId;
   }
 
+  get key(): string | undefined {
+    return keyOf(this.#message.messageId, name => this.#message.headers[name]);
+  }
+
   get name(): string | undefined {
     return this.#message.type;
   }
@@ -125,8 +128,8 @@ export class Attempt implements Job {
    * job if its lease cannot be renewed in time.
    */
   toJSON(): unknown {
-    const { id, name, publishedAt, attempt, maxAttempts, headers, progress } = this;
-    const fields = { ...this, id, name, publishedAt, attempt, maxAttempts, headers, progress };
+    const { id, key, name, publishedAt, attempt, maxAttempts, headers, progress } = this;
+    const fields = { ...this, id, key, name, publishedAt, attempt, maxAttempts, headers, progress };
     return JSON.parse(JSON.stringify(fields, (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value)));
   }
 

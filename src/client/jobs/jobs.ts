@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { DELAY_MAX_MS } from '../../message/delay-header.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
-import { RUN_HEADER } from '../../message/job-key.ts';
+import { ID_HEADER, RUN_HEADER } from '../../message/job-key.ts';
 import { PROBE_MARK } from '../../message/note-headers.ts';
 import type { MessageState } from '../job-state/message-state.ts';
 import { pathOf } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
+import type { OnConfirm } from '../publishing/publisher.ts';
 import type { Broker } from '../queues/broker.ts';
 import { Queue, WAIT, type WaitOptions } from '../queues/queue.ts';
 import type { AsJson } from '../values/arriving-types.ts';
@@ -14,7 +15,7 @@ import { closed, invalid } from '../values/errors.ts';
 import { JSON_TYPE, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import { inSpan } from '../values/tracing.ts';
 import { CheckedPublishes } from './checked-publishes.ts';
-import { ID_HEADER, type Job } from './job.ts';
+import type { Job } from './job.ts';
 import { jsonOfData, parsedData } from './job-data.ts';
 import { type Declaration, declareJobQueue, type EffectiveArguments } from './job-declaration.ts';
 import {
@@ -36,8 +37,8 @@ export interface JobOptions extends Pick<PublishOptions, 'headers' | 'signal'>, 
    */
   readonly id?: string;
   /**
-   * A deduplication id that can be used again as soon as its job has ended. A new job is dropped only while another job with the same key
-   * is waiting, delayed or running. A job cannot have both a `key` and an `id`.
+   * A name for deduplication that can be used again as soon as its job has ended. A new job is dropped only while another job with the same
+   * key is waiting, delayed or running. Each job gets an id of its own, and handlers find the key in `job.key`. A job cannot have both a `key` and an `id`.
    */
   readonly key?: string;
   /** The kind of job, which handlers find in `job.name`, and which operators see and search. */
@@ -64,8 +65,8 @@ export interface ScheduleOptions {
   /** The scheduled jobs to publish late if the cluster was down at their times: `none`, only the `last` one, or `all`. Default: `last`. */
   readonly missed?: 'none' | 'last' | 'all';
   /**
-   * A fixed id for all jobs of the schedule, which prevents overlaps: a job is skipped while the previous one is waiting or running. By
-   * default, each job has its own id, and none is skipped.
+   * The key of all jobs of the schedule, which prevents overlaps: a job is skipped while the previous one is waiting or running. By
+   * default, none is skipped. Each job has an id of its own.
    */
   readonly id?: string;
   /** The name of the schedule's jobs, which handlers find in `job.name`. */
@@ -97,9 +98,9 @@ const SCHEDULE: Checks<Record<keyof ScheduleOptions, string>> = {
 
 /** A reference to a published job, with which you can await, inspect or cancel it. Any process can get one with `Jobs.job(id)`. */
 export class JobHandle<Result = unknown> {
-  /** The job's id: the id or key that the publisher has chosen, or a random UUID. */
+  /** The job's id: the id that the publisher has chosen, or a UUID. For `Jobs.job`, the id or key that it was given. */
   readonly id: string;
-  /** True if `publish` has dropped the job as a duplicate; the handle then refers to the earlier job with the same id. */
+  /** True if `publish` has dropped the job as a duplicate; the handle then refers to the earlier job with the id or key. */
   readonly isDuplicate: boolean;
   readonly #queue: Queue;
 
@@ -142,6 +143,8 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   readonly queue: Queue;
   /** The dead-letter queue `NAME.failed`. Use it to purge the failed jobs. */
   readonly failed: Queue;
+  /** The queue for the handles from `publish`, whose ids must not be taken as keys. */
+  readonly #byIdOnly: Queue;
   readonly #routes: JobQueueRoutes<Handled>;
   readonly #broker: Broker;
   readonly #arguments: EffectiveArguments;
@@ -154,6 +157,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   constructor(broker: Broker, name: string, declared: Declaration, schema: Schema<unknown, Handled> | undefined) {
     this.queue = new Queue(broker, name);
     this.failed = new Queue(broker, failedQueueOf(name));
+    this.#byIdOnly = new Queue(broker, name, { ask: question => broker.questions.ask({ ...question, onlyId: true }) });
     this.#routes = new JobQueueRoutes(broker.link, name, schema);
     this.#broker = broker;
     this.#arguments = declared.effective;
@@ -201,15 +205,18 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     const headers = this.#headersOf(given);
     const { name } = this.queue;
     let isDuplicate = false;
-    const onDuplicate = (): void => {
-      isDuplicate = true;
+    let jobId = id;
+    const onConfirm: OnConfirm = outcome => {
+      isDuplicate = outcome.reason !== '';
+      // The node gives a job with a key its id.
+      jobId = outcome.jobId || id;
     };
     const timestamp = new Date();
     const all = { messageId: id, type, timestamp, headers, contentType: JSON_TYPE, delayMs, group, priority, signal };
     const isTold = isKeyed || given.id !== undefined;
     const idKind = isKeyed ? 'key' : isTold ? undefined : 'generated';
     const send = (): Promise<void> =>
-      this.#broker.publish('', name, body, all as PublishOptions, isTold ? onDuplicate : undefined, idKind);
+      this.#broker.publish('', name, body, all as PublishOptions, isTold ? onConfirm : undefined, idKind);
     const { otel } = this.#broker;
     const traced = otel ? () => inSpan(otel, 'send', { queue: this.queue.name, id, headers }, send) : send;
     if (this.#schema === undefined) await traced();
@@ -218,10 +225,10 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
       const check = validated(this.#schema, parsedData(body));
       await this.#broker.beforeClose(this.#checked.publish({ check, group, signal, send: traced }));
     }
-    return new JobHandle(this.queue, id, isDuplicate);
+    return new JobHandle(this.#byIdOnly, jobId, isDuplicate);
   }
 
-  /** Returns the handle of a job that was published earlier, by its id. It does not check that the job exists. */
+  /** Returns the handle of a job that was published earlier, by its id. A key stands for the last job with it at the time of each call. It does not check that the job exists. */
   job(id: string, ...none: []): JobHandle<Result> {
     noOptions('job', none);
     return new JobHandle(this.queue, nonEmptyText('id', id));
@@ -351,6 +358,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     if (headers[PROBE_MARK] === true) delete headers[PROBE_MARK];
     addRetryHeaders(headers, options);
     if (attempts !== undefined) this.#checkAttempts(attempts);
+    // Until an upgrade from 1.1.0 is finished, the key stays the job's id, and only this header differs.
     if (key !== undefined) headers[RUN_HEADER] = randomUUID();
     if (id !== undefined) headers[ID_HEADER] = id;
     if (id !== undefined && idHeader !== 'message-id') headers[idHeader] = id;

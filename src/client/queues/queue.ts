@@ -1,4 +1,5 @@
 import { CONSUME, type ConsumeOptions, type Consumer } from '../consuming/consumer.ts';
+import type { Asker } from '../job-state/job-questions.ts';
 import {
   cancelMessage,
   countUnfinished,
@@ -40,8 +41,10 @@ export class Queue {
   /** The name of the queue. */
   readonly name: string;
   readonly #broker: Broker;
+  readonly #questions: Asker;
 
-  constructor(broker: Broker, name: string) {
+  constructor(broker: Broker, name: string, questions: Asker = broker.questions) {
+    this.#questions = questions;
     this.#broker = broker;
     this.name = name;
   }
@@ -120,7 +123,7 @@ export class Queue {
   /** Returns the current state of the message with this id. The queue must record message states (its option `track`). */
   async status(messageId: string, ...none: []): Promise<MessageState> {
     noOptions('status', none);
-    return messageState(this.#broker.questions, this.name, idOf(messageId));
+    return messageState(this.#questions, this.name, idOf(messageId));
   }
 
   /**
@@ -129,7 +132,7 @@ export class Queue {
    */
   watch(messageId: string, options?: WaitOptions): AsyncGenerator<MessageState, void, undefined> {
     const { signal } = checked<WaitOptions>('watch', options, WAIT);
-    return watchMessage(this.#broker.questions, this.name, idOf(messageId), signal);
+    return watchMessage(this.#questions, this.name, idOf(messageId), signal);
   }
 
   /**
@@ -139,7 +142,7 @@ export class Queue {
    */
   async result(messageId: string, options?: WaitOptions): Promise<unknown> {
     const { signal } = checked<WaitOptions>('result', options, WAIT);
-    return messageResult(this.#broker.questions, this.name, idOf(messageId), signal);
+    return messageResult(this.#questions, this.name, idOf(messageId), signal);
   }
 
   /**
@@ -149,7 +152,7 @@ export class Queue {
   cancel(messageId: string, ...none: []): Promise<MessageState> {
     const cancel = async (): Promise<MessageState> => {
       noOptions('cancel', none);
-      return cancelMessage(this.#broker.questions, this.name, idOf(messageId));
+      return cancelMessage(this.#questions, this.name, idOf(messageId));
     };
     return mayBeUnawaited('cancel', cancel(), this.#broker.link.notices);
   }

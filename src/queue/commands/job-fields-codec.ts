@@ -2,6 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import type { Digest } from '../../lib/digest.ts';
 import { digest } from '../../lib/layout.ts';
+import { isUuid } from '../../lib/uuid.ts';
 import { type JobOrigin, PUBLISHED } from '../../message/job-origin.ts';
 import { STAGES } from '../../message/job-stage.ts';
 import type { JobFields, PublishId } from '../../message/message-block.ts';
@@ -15,6 +16,9 @@ import { PUBLISH_IDS_MAX } from './limits.ts';
 const STAGE = '\0';
 const ORIGIN = '\x01';
 const DELAYED_RETRY = '\x02';
+/** The job's id follows these two in the name. */
+const KEY = '\x03';
+const REPLAY_OF = '\x04';
 
 /** The bits of the entry `ORIGIN`, from the lowest on. */
 const ORIGIN_BITS = [
@@ -39,14 +43,16 @@ const bitsOf = (origin: JobOrigin): number =>
 
 /** The entries of a message. Undefined: it has none. */
 export function jobEntriesOf(fields: JobFields): readonly PublishId[] | undefined {
-  const { ids, origin = PUBLISHED, stage, isKeyed, isDelayedRetry } = fields;
+  const { ids, origin = PUBLISHED, stage, key, replayOf, isKeyed, isDelayedRetry } = fields;
   const bits = bitsOf(origin) | (isKeyed ? KEYED : 0);
-  if (bits === 0 && stage === undefined && !isDelayedRetry) return ids;
+  if (bits === 0 && (stage ?? key ?? replayOf) === undefined && !isDelayedRetry) return ids;
   const entries = [...(ids ?? [])];
   if (stage !== undefined)
     entries.push({ header: STAGE, digest: [STAGES.indexOf(stage.kind) + 1, stage.retry, stage.cancellation] });
   if (bits !== 0) entries.push({ header: ORIGIN, digest: [bits, 0, 0] });
   if (isDelayedRetry) entries.push({ header: DELAYED_RETRY, digest: [0, 0, 0] });
+  if (key !== undefined) entries.push({ header: KEY + key.jobId, digest: key.digest });
+  if (replayOf !== undefined) entries.push({ header: REPLAY_OF + replayOf.jobId, digest: replayOf.digest });
   return entries;
 }
 
@@ -58,6 +64,8 @@ export function writeJobEntries(out: ByteWriter, entries: readonly PublishId[]):
     digest.write(out, entry.digest);
   }
 }
+
+const isAlias = (name: string, kind: string): boolean => name[0] === kind && isUuid(name.slice(1));
 
 type Fields = { -readonly [Name in keyof JobFields]: JobFields[Name] };
 
@@ -73,6 +81,8 @@ export function readJobFields<Into extends Fields>(from: ByteReader, into: Into)
       into.origin = ORIGINS[words[0] % KEYED]!;
       into.isKeyed = (words[0] & KEYED) !== 0;
     } else if (header === DELAYED_RETRY) into.isDelayedRetry = true;
+    else if (isAlias(header, KEY)) into.key = { digest: words, jobId: header.slice(1) };
+    else if (isAlias(header, REPLAY_OF)) into.replayOf = { digest: words, jobId: header.slice(1) };
     else ids.push({ header, digest: words });
   }
   into.ids = ids;

@@ -132,6 +132,8 @@ export interface MessageStatus extends StatusDetails {
   readonly isCancelled: boolean;
   /** The deliveries of earlier messages with the id that were cancelled, and that consumers still have (`message/delivery-name.ts`). */
   readonly cancelledDeliveries?: readonly string[] | undefined;
+  /** The id of the last job whose key is the id that was asked for, if that job is the later one (`rules/remembering/job-keys.ts`). */
+  readonly keyedJobId?: string | undefined;
   /** The position of its result: see `resultsId`. Undefined: it has none. */
   readonly resultAt?: number | undefined;
   /** How long the last attempt took, in milliseconds from its delivery. Undefined: the message has not ended, or the time is not known. */
@@ -158,7 +160,7 @@ export interface EarlierRecords {
 
 /** A text that differs after each change of a state. Empty: the queue does not know the id. */
 export function markOf(status: MessageStatus | undefined): string {
-  if (status === undefined || status.state === 'unknown') return '';
+  if (status === undefined || status.state === 'unknown') return status?.keyedJobId ?? '';
   const { state, atMs, attempts, isCancelled, resultAt, progress, cancelledDeliveries = [] } = status;
   return [
     state,
@@ -169,12 +171,14 @@ export function markOf(status: MessageStatus | undefined): string {
     progress?.timeMs,
     progress?.percent,
     ...cancelledDeliveries,
+    ...(status.keyedJobId === undefined ? [] : [status.keyedJobId]),
   ].join();
 }
 
 const CANCELLED = 0x80;
 const IS_TIMED = 0x40;
 const HAS_DELIVERIES = 0x20;
+const HAS_KEYED_JOB = 0x10;
 
 /** A state names the latest of its cancelled deliveries. */
 export const CANCELLED_DELIVERIES_MAX = 100;
@@ -182,11 +186,15 @@ const deliveryNames = list('u8', text(64), CANCELLED_DELIVERIES_MAX);
 
 export function writeMessageStatus(out: ByteWriter, status: MessageStatus): void {
   const isTimed = status.tookMs !== undefined;
-  const { cancelledDeliveries } = status;
+  const { cancelledDeliveries, keyedJobId } = status;
   const flags =
-    (status.isCancelled ? CANCELLED : 0) | (isTimed ? IS_TIMED : 0) | (cancelledDeliveries ? HAS_DELIVERIES : 0);
+    (status.isCancelled ? CANCELLED : 0) |
+    (isTimed ? IS_TIMED : 0) |
+    (cancelledDeliveries ? HAS_DELIVERIES : 0) |
+    (keyedJobId ? HAS_KEYED_JOB : 0);
   out.u8(MESSAGE_STATES.indexOf(status.state) | flags);
   if (cancelledDeliveries) deliveryNames.write(out, cancelledDeliveries);
+  if (keyedJobId) out.string(keyedJobId);
   if (isTimed) out.u32(status.tookMs);
   out.f64(status.atMs);
   out.u16(Math.min(status.attempts, 0xffff));
@@ -211,9 +219,10 @@ function readPercent(from: ByteReader): number | undefined {
 
 export function readMessageStatus(from: ByteReader): MessageStatus {
   const flagged = from.u8();
-  const state = MESSAGE_STATES[flagged & ~(CANCELLED | IS_TIMED | HAS_DELIVERIES)];
+  const state = MESSAGE_STATES[flagged & ~(CANCELLED | IS_TIMED | HAS_DELIVERIES | HAS_KEYED_JOB)];
   assert(state !== undefined, () => `message state ${flagged} is unknown`);
   const cancelledDeliveries = (flagged & HAS_DELIVERIES) === 0 ? undefined : deliveryNames.read(from);
+  const keyedJobId = (flagged & HAS_KEYED_JOB) === 0 ? undefined : from.string();
   const tookMs = (flagged & IS_TIMED) === 0 ? undefined : from.u32();
   const [atMs, attempts, knownSinceMs] = [from.f64(), from.u16(), from.f64()];
   const [resultAt, position] = [from.u48(), from.u48()].map(place => (place === 0 ? undefined : place - 1));
@@ -226,6 +235,7 @@ export function readMessageStatus(from: ByteReader): MessageStatus {
     attempts,
     isCancelled,
     cancelledDeliveries,
+    keyedJobId,
     knownSinceMs,
     resultAt,
     tookMs,

@@ -1,7 +1,7 @@
 import type { QueueId } from '../../lib/ids.ts';
 import { type JobOrigin, PUBLISHED } from '../../message/job-origin.ts';
 import type { JobStage } from '../../message/job-stage.ts';
-import type { MessageGroup, NeededRelease, PublishId, StoredAgain } from '../../message/message-block.ts';
+import type { JobAlias, MessageGroup, NeededRelease, PublishId, StoredAgain } from '../../message/message-block.ts';
 import { NEVER } from '../commands/shard-time.ts';
 
 /** The priority of a message without one. Each queue decides what it means. */
@@ -35,6 +35,8 @@ export class ArrivingMessage {
   ids: readonly PublishId[] | undefined = undefined;
   origin: JobOrigin = PUBLISHED;
   stage: JobStage | undefined = undefined;
+  key: JobAlias | undefined = undefined;
+  replayOf: JobAlias | undefined = undefined;
   isKeyed = false;
   isDelayedRetry = false;
   /** The message was in a queue before, and is stored even if its ids are known. */
@@ -77,7 +79,7 @@ export class ArrivingMessage {
   dropJobFields(ids?: readonly PublishId[]): void {
     this.ids = ids;
     this.origin = PUBLISHED;
-    this.stage = undefined;
+    this.stage = this.key = this.replayOf = undefined;
     this.isKeyed = this.isDelayedRetry = false;
   }
 

@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import type { Digest } from '../../lib/digest.ts';
+import { UUID_WORDS } from '../../lib/uuid.ts';
 import type { OwnRetries } from '../../message/own-retries.ts';
 import { CHUNK_REFERENCES, CHUNK_STORAGES_KEPT, SMALL_STORAGES_KEPT, SUSPECT_CRASHES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
@@ -39,8 +40,8 @@ export const WAS_DEFERRED = -2;
 /** Flag in `ChunkStorage.retries`: a worker has published the message as a retry with a delay. */
 export const IS_DELAYED_RETRY = 0x8000;
 
-/** The columns with ids: for deduplication, and for the state of messages. */
-export type IdColumn = 'ids' | 'tracked';
+/** The columns with ids: for deduplication, for the state of messages, and the keys of jobs. */
+export type IdColumn = 'ids' | 'tracked' | 'keys';
 
 /** The sizes of storages, in references. */
 export const CAPACITIES = [16, 64, 256, 1_024, CHUNK_REFERENCES] as const;
@@ -103,6 +104,10 @@ export class ChunkStorage {
   ids: Uint32Array | undefined = undefined;
   /** Like `ids`: the ids by which clients ask for the state of messages. Absent while no message has one. */
   tracked: Uint32Array | undefined = undefined;
+  /** Like `ids`: the keys that jobs hold. Absent while no job has one. */
+  keys: Uint32Array | undefined = undefined;
+  /** The ids of those jobs, as the words of a UUID. Present with `keys`. */
+  keyedIds: Uint32Array | undefined = undefined;
   /** 1: the message was cancelled while a consumer had it, and is not delivered again. Absent while there is none. */
   cancelled: Uint8Array | undefined = undefined;
   /** Shard time after which newer messages with the same id do not delay this one any longer; 0: none. Absent while there is none. */
@@ -159,6 +164,8 @@ export class ChunkStorage {
     this.pardons = original.pardons?.slice();
     this.marks = original.marks?.slice();
     this.tracked = original.tracked?.slice();
+    this.keys = original.keys?.slice();
+    this.keyedIds = original.keyedIds?.slice();
     this.cancelled = original.cancelled?.slice();
     this.delayEnds = original.delayEnds?.slice();
     this.retries = original.retries?.slice();
@@ -220,6 +227,8 @@ export class ChunkStorage {
     if (other.marks !== undefined) this.markColumn().set(other.marks);
     if (other.ids !== undefined) this.idColumn().set(other.ids);
     if (other.tracked !== undefined) this.idColumn('tracked').set(other.tracked);
+    if (other.keys !== undefined) this.idColumn('keys').set(other.keys);
+    if (other.keyedIds !== undefined) this.keyedIdColumn().set(other.keyedIds);
     if (other.cancelled !== undefined) this.cancelledColumn().set(other.cancelled);
     if (other.delayEnds !== undefined) this.delayEndColumn().set(other.delayEnds);
     if (other.deferrals !== undefined) this.deferralColumn().set(other.deferrals);
@@ -250,6 +259,9 @@ export class ChunkStorage {
     if (other.ids !== undefined) this.idColumn().set(other.ids.subarray(from * 3, from * 3 + 3), to * 3);
     if (other.tracked !== undefined)
       this.idColumn('tracked').set(other.tracked.subarray(from * 3, from * 3 + 3), to * 3);
+    if (other.keys !== undefined) this.idColumn('keys').set(other.keys.subarray(from * 3, from * 3 + 3), to * 3);
+    if (other.keyedIds !== undefined)
+      this.keyedIdColumn().set(other.keyedIds.subarray(from * UUID_WORDS, (from + 1) * UUID_WORDS), to * UUID_WORDS);
     if (other.cancelled !== undefined) this.cancelledColumn()[to] = other.cancelled[from]!;
     if (other.delayEnds !== undefined) this.delayEndColumn()[to] = other.delayEnds[from]!;
     if (other.deferrals !== undefined) this.deferralColumn()[to] = other.deferrals[from]!;
@@ -395,6 +407,11 @@ export class ChunkStorage {
   idColumn(column: IdColumn = 'ids'): Uint32Array {
     this[column] ??= new Uint32Array(this.capacity * 3);
     return this[column];
+  }
+
+  keyedIdColumn(): Uint32Array {
+    this.keyedIds ??= new Uint32Array(this.capacity * UUID_WORDS);
+    return this.keyedIds;
   }
 
   cancelledColumn(): Uint8Array {
@@ -577,6 +594,8 @@ export class ChunkPool {
     storage.marks = undefined;
     storage.ids = undefined;
     storage.tracked = undefined;
+    storage.keys = undefined;
+    storage.keyedIds = undefined;
     storage.cancelled = undefined;
     storage.delayEnds = undefined;
     storage.deferrals = undefined;

@@ -10,6 +10,7 @@ import { storedRetries } from '../commands/stored-retries.ts';
 import type { ArrivingMessage } from './arriving-message.ts';
 import { PageKind, StatePage } from './checkpoint-pages.ts';
 import { CAPACITIES, type ChunkPool, ChunkStorage, hasDueTime, ReferenceState } from './chunk-storage.ts';
+import { readKeys, writeKeys } from './key-columns.ts';
 import { readNotes, writeNotes } from './notes.ts';
 
 /**
@@ -274,6 +275,7 @@ export class ReferenceChunk extends StatePage {
       if (hasOwnRetries) storedRetries.write(out, storage.ownRetriesAt(i) ?? {});
       if (isNeeding) out.string(storage.needs![i]!);
     }
+    writeKeys(out, storage, this.slots, slot => this.positionAt(slot) - this.origin);
   }
 
   /** Whether a message has another value than `none` in this column. */
@@ -336,6 +338,7 @@ export class ReferenceChunk extends StatePage {
       else if (state === ReferenceState.reserved) storage.needColumn();
       chunk.isMixed ||= i > 0 && storage.entries[i]! < storage.entries[i - 1]!;
     }
+    readKeys(from, storage);
     if (chunk.isFull) chunk.pack(pool);
     return chunk;
   }

@@ -382,6 +382,13 @@ export class MessageList {
   }
 
   /** Whether the message waits aside. */
+  /** Whether the message waits or a consumer has it. Its reference must exist, as that of a purged message still may. */
+  isInQueue(position: number): boolean {
+    const chunk = this.chunkOfHeld(position);
+    const isHeld = chunk.storage!.states[chunk.slotOf(position)] === ReferenceState.checkedOut;
+    return isHeld || chunk.generation === this.generation;
+  }
+
   isAside(position: number): boolean {
     return isAside(this.#stateOf(position));
   }

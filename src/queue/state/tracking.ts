@@ -16,6 +16,8 @@ import { QueuedIds } from './queued-ids.ts';
 export class Tracking {
   /** If two messages have the same id, only the last one is found by it. */
   living: QueuedIds;
+  /** The messages that hold keys (`rules/remembering/job-keys.ts`). */
+  keys: QueuedIds;
   /** The ids of earlier messages that a later one has, too, by position. */
   readonly earlier = new Map<number, string>();
   /** How earlier messages have ended. */
@@ -29,6 +31,7 @@ export class Tracking {
 
   constructor(queue: QueueId, messages: MessageList, pages: readonly EndPage[] = []) {
     this.living = new QueuedIds(messages, 'tracked');
+    this.keys = new QueuedIds(messages, 'keys');
     this.ends = new IdWindow(number => new EndPage(queue, number), pages);
     for (const chunk of messages.chunks?.values() ?? []) {
       for (let slot = 0; slot < chunk.slots; slot++) {
@@ -60,6 +63,7 @@ export class Tracking {
   /** Called when a message has been copied to the position `to`. */
   move(from: ReferenceChunk, slot: number, to: number): void {
     this.living.move(from, slot, to);
+    this.keys.move(from, slot, to);
     const key = this.earlier.get(from.positionAt(slot));
     if (this.earlier.delete(from.positionAt(slot))) this.earlier.set(to, key!);
   }

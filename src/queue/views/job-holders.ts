@@ -1,5 +1,6 @@
 import type { Digest } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { lastJobWithKey } from '../rules/remembering/job-keys.ts';
 import { statusOf } from '../rules/remembering/tracking.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
@@ -18,7 +19,8 @@ export function jobHolders(state: ShardState, queues: readonly QueueId[], id: Di
     const queue = state.queues.get(queueId);
     const status =
       queue?.config.track === undefined || queue.isSealed ? undefined : statusOf(state, queueId, id, false);
-    if (status?.state === 'unknown') knownSinceMs = Math.max(knownSinceMs ?? 0, status.knownSinceMs);
+    if (status?.state === 'unknown' && lastJobWithKey(state, queue!, id) === undefined)
+      knownSinceMs = Math.max(knownSinceMs ?? 0, status.knownSinceMs);
     else indexes.push(index);
   }
   return { indexes, knownSinceMs: state.dayTimes.dayMs(knownSinceMs) };

@@ -40,7 +40,12 @@ export function memoryOf(state: ShardState, queue: QueueState): QueueMemory {
     id,
     vhost: config.vhost,
     name: config.name,
-    messages: isStream ? 0 : messages.memoryBytes + (tracking?.living.memoryBytes ?? 0) + (queuedIds?.memoryBytes ?? 0),
+    messages: isStream
+      ? 0
+      : messages.memoryBytes +
+        (tracking?.living.memoryBytes ?? 0) +
+        (tracking?.keys.memoryBytes ?? 0) +
+        (queuedIds?.memoryBytes ?? 0),
     streams: isStream ? messages.memoryBytes : 0,
     histories: listBytes(history),
     states: windowBytes(tracking?.ends) + windowBytes(tracking?.attempts),

@@ -1,6 +1,7 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
 import { streamOrHistoryOf } from '../../broker/operators/kept-stream.ts';
 import type { AskLeader } from '../../broker/operators/leader-questions.ts';
+import { replayedJob } from '../../broker/operators/replayed-job.ts';
 import { noRoomIn, storeAgain } from '../../broker/operators/store-again.ts';
 import type { HoldReason, InternalBroker } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
@@ -75,7 +76,7 @@ export class Replay extends TaskRun<KeptMessage> {
         undecided,
         `left out: the queue does not remember whether ${undecided === 1 ? 'it was' : 'they were'} done`,
       ),
-      ...warning(this.#outdated, 'left out: the queue has newer messages with their ids'),
+      ...warning(this.#outdated, 'left out: the queue has newer messages with their ids or keys'),
       ...(this.#hasSteps ? [STEPS_WARNING] : []),
     ];
     if (end === undefined || end === 'done' || next === 0) return warnings;
@@ -176,14 +177,17 @@ export class Replay extends TaskRun<KeptMessage> {
     this.#hasSteps ||= !repeatsSteps && mayHaveSteps(properties, body.at(-1)!);
     const before = this.#cursor;
     this.#cursor = { ...before, next: offset + 1, done: before.done + 1 };
+    const isReplayed = this.gateway.settings.historyOf(target)?.id === this.#request.from;
+    const own = replayedJob(this.gateway, target, properties, [this.task.vhost, this.task.id, offset]);
     const stored = await storeAgain(this.gateway, target, {
       exchange: utf8Encode(message.exchange),
       routingKey: utf8Encode(message.routingKey),
-      properties: restartedProperties(properties, this.task.id, repeatsSteps),
+      properties: own?.properties ?? restartedProperties(properties, this.task.id, repeatsSteps),
       body,
       ttlMs,
       producerSequence: this.#sequences.of(offset, before),
-      isReplayed: this.gateway.settings.historyOf(target)?.id === this.#request.from,
+      isReplayed,
+      replayOf: isReplayed ? own?.replayOf : undefined,
       again: { deliveryCount: 0, isRestart: true },
     });
     if (stored.ok && stored.value !== 'full') {

@@ -1,5 +1,6 @@
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { isDeathHeader } from '../../message/first-life.ts';
+import { keyIn } from '../../message/own-id.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
 import { HEADER_NAME, type WebhookDestination } from '../../service-definitions/shovel/webhook-destination.ts';
@@ -99,6 +100,9 @@ export function messageHeaders(
 /** The HTTP header with an id that stays the same for all attempts to deliver a message. */
 export const ID_HEADER = 'webhook-id';
 
+/** The HTTP header with the key of a job, which later jobs may have, too. */
+export const JOB_KEY_HEADER = 'webhook-key';
+
 /** The headers of LavinMQ's shovels, those of the definition, and those of Standard Webhooks. */
 export function callHeaders(
   shovel: string,
@@ -119,6 +123,8 @@ export function callHeaders(
   if (login !== undefined) headers.authorization = basicAuthorization(login);
   const id = callId(given);
   headers[ID_HEADER] = id;
+  const jobKey = keyIn(properties.messageId, properties.headers);
+  if (jobKey !== undefined) headers[JOB_KEY_HEADER] = inHeader(jobKey);
   headers['webhook-timestamp'] = `${seconds}`;
   const key = customerKeyIn(properties.headers, destination);
   const derived = (secret: string): string =>

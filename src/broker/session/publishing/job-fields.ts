@@ -1,13 +1,16 @@
+import { digestOf } from '../../../lib/digest.ts';
+import { isUuid } from '../../../lib/uuid.ts';
 import { DEATHS } from '../../../message/death-headers.ts';
 import { type FieldTable, textOf } from '../../../message/field-table.ts';
 import { deathQueuesIn } from '../../../message/first-life.ts';
 import { encodedName, hasHeaders, mayHaveHeader } from '../../../message/header-scan.ts';
-import { retryNumberOf } from '../../../message/job-id.ts';
+import { jobIdOf, retryNumberOf } from '../../../message/job-id.ts';
 import { KEY_HEADER, RUN_HEADER } from '../../../message/job-key.ts';
 import { isCeleryTask } from '../../../message/job-name.ts';
 import { type JobOrigin, PUBLISHED } from '../../../message/job-origin.ts';
 import { CONTINUED, type JobStage } from '../../../message/job-stage.ts';
-import { type JobFields, type MessageFields, TRACKED_ID } from '../../../message/message-block.ts';
+import { type JobAlias, type JobFields, type MessageFields, TRACKED_ID } from '../../../message/message-block.ts';
+import { keyIn } from '../../../message/own-id.ts';
 import { messageIdOf } from '../../../message/properties.ts';
 import { isEncodedRetry } from '../../../message/published-retry.ts';
 import { BRIDGE_EXCHANGE } from '../../../message/shovel-tags.ts';
@@ -17,7 +20,11 @@ import type { RoutePlan } from './targets.ts';
 
 /** Finds the `JobFields` of a message. The usual job has only ids, and its headers are not decoded for the other fields. */
 
-type Arriving = Pick<Publish, 'exchange' | 'properties' | 'headers' | 'origin' | 'isKeyed' | 'isIdGenerated'>;
+interface Arriving
+  extends Pick<Publish, 'exchange' | 'properties' | 'headers' | 'origin' | 'isKeyed' | 'isIdGenerated'> {
+  /** Whether queues keep keys apart from ids, as they do since version 78. */
+  readonly hasOwnIds: boolean;
+}
 
 const NONE: JobFields = {};
 const ENCODED_DEATHS = encodedName(DEATHS);
@@ -47,13 +54,14 @@ export function jobFieldsOf(message: Arriving, plan: RoutePlan, given?: JobStage
   if (ids === undefined) return NONE;
   const { origin = PUBLISHED, isKeyed } = message;
   const { isUnique = false, isScheduled = false } = origin;
-  if (!plan.hasJobIds) return { ids, stage, origin: { isUnique, isScheduled }, isKeyed };
+  const key = ownKeyOf(message);
+  if (!plan.hasJobIds) return { ids, stage, origin: { isUnique, isScheduled }, key, isKeyed };
   const isOnlyTracked = stage === undefined && ids.length === 1 && ids[0]!.header === TRACKED_ID;
   let found = origin;
   if (message.exchange.startsWith(BRIDGE_EXCHANGE)) found = { ...found, isShovelled: true };
   if (isOnlyTracked && isOfWorker) found = { ...found, mayBeRetry: true };
   if (hasHeaders(message.properties)) found = withOriginInHeaders(found, message, plan, isOnlyTracked);
-  return { ids, stage, origin: found, isKeyed };
+  return { ids, stage, origin: found, key, isKeyed };
 }
 
 /** The fields of a message that was in a queue before. `checksKey`: the queue leaves the message out if its key is taken. */
@@ -64,9 +72,25 @@ export function movedJobFieldsOf(
   checksKey: boolean,
 ): JobFields {
   const fields = idsAndStage(message, plan, stage);
-  return fields.ids !== undefined && checksKey && message.headers()?.has(KEY_HEADER)
-    ? { ...fields, isKeyed: true }
-    : fields;
+  if (fields.ids === undefined || !mayHaveHeader(message.properties, ENCODED_KEY)) return fields;
+  const key = ownKeyOf(message);
+  const isShared = isKeyTheId(message);
+  if (checksKey) return { ...fields, key, isKeyed: key !== undefined || isShared };
+  return { ...fields, key, origin: { sharesId: isShared } };
+}
+
+/** The key of a job that has got its own id earlier. */
+function ownKeyOf({ properties, headers, hasOwnIds }: Omit<Arriving, 'exchange'>): JobAlias | undefined {
+  if (!hasOwnIds || !mayHaveHeader(properties, ENCODED_KEY)) return undefined;
+  const messageId = messageIdOf(properties) ?? '';
+  const [key, jobId] = [keyIn(messageId, headers()), jobIdOf(messageId)];
+  return key !== undefined && key !== messageId && isUuid(jobId) ? { digest: digestOf(key), jobId } : undefined;
+}
+
+/** Whether the job is from before version 78, and has a key. */
+function isKeyTheId({ properties, headers }: Omit<Arriving, 'exchange'>): boolean {
+  const key = mayHaveHeader(properties, ENCODED_KEY) && textOf(headers()?.get(KEY_HEADER));
+  return Boolean(key) && key === messageIdOf(properties);
 }
 
 /** `isOnlyTracked`: the message has no deduplication id, so the search for one has decoded its headers. */
@@ -76,12 +100,12 @@ function withOriginInHeaders(known: JobOrigin, message: Arriving, plan: RoutePla
   if (isOnlyTracked && countsRetries(headers())) origin = { ...origin, mayBeRetry: true };
   if (mayHaveHeader(properties, ENCODED_DEATHS)) {
     const queues = deathQueuesIn(headers());
-    if (plan.route.some(({ name }) => queues.includes(name)))
-      origin = { ...origin, isDeadLetter: true, sharesId: headers()!.has(RUN_HEADER) };
+    const run = textOf(headers()?.get(RUN_HEADER));
+    const sharesId = run !== undefined && run !== jobIdOf(messageIdOf(properties) ?? '');
+    if (plan.route.some(({ name }) => queues.includes(name))) origin = { ...origin, isDeadLetter: true, sharesId };
   }
-  // A shovel or a script brings a job with a key. The window would drop it, because earlier jobs have had the same id.
-  const key = mayHaveHeader(properties, ENCODED_KEY) && textOf(headers()?.get(KEY_HEADER));
-  if (key && key === messageIdOf(properties)) origin = { ...origin, sharesId: true };
+  // A shovel or a script brings such a job. The window would drop it, because earlier jobs have had the same id.
+  if (isKeyTheId(message)) origin = { ...origin, sharesId: true };
   const mayBeStep = (plan.mayBeFull || isOnlyTracked) && mayHaveHeader(properties, ENCODED_PARENT);
   return mayBeStep && isCeleryTask(headers()) ? { ...origin, isStep: true } : origin;
 }

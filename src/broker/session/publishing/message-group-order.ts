@@ -1,18 +1,18 @@
 import type { MessageGroup } from '../../../message/message-block.ts';
 import { narrowGroup } from '../../../queue/commands/group-number.ts';
-import { isRefusal, type Publish, type PublishEnd, type PublishResult } from '../../port/broker.ts';
+import { isRefusal, type OnPublishEnd, type Publish, type PublishResult } from '../../port/broker.ts';
 import type { BrokerError } from '../../port/broker-error.ts';
 import { HASHED_PROPERTIES } from '../../port/routable.ts';
 
 export interface MessageGroupOrderDependencies {
-  readonly publish: (publish: Publish, ended: (end: PublishEnd) => void) => PublishResult;
+  readonly publish: (publish: Publish, ended: OnPublishEnd) => PublishResult;
   /** Reports the result of a message that had to wait. */
   readonly ended: (publish: Publish, result: Exclude<PublishResult, 'routed'>) => void;
 }
 
 interface WaitingPublish {
   readonly publish: Publish;
-  readonly ended: ((end: PublishEnd) => void) | undefined;
+  readonly ended: OnPublishEnd | undefined;
 }
 
 interface GroupBacklog {
@@ -75,10 +75,10 @@ export class MessageGroupOrder {
 
   #send(key: string, line: GroupBacklog, { publish, ended }: WaitingPublish): PublishResult {
     const { number } = publish.producerSequence!;
-    const result = this.#deps.publish(publish, end => {
+    const result = this.#deps.publish(publish, (end, jobId) => {
       line.inFlight--;
       if (isRefusal(end)) this.#refuse(line, number);
-      ended?.(end);
+      ended?.(end, jobId);
       this.#sendWaiting(key, line, isRefusal(end));
     });
     if (result === 'routed') line.inFlight++;

@@ -19,8 +19,8 @@ export const idOf = ({ arriving: { ids } }: ShardState, { header }: Deduplicatio
   ids?.find(id => id.header === header)?.digest;
 
 /**
- * Whether the arriving message uses its id as a key. Such a message is a duplicate only while a job with the same id is in the queue
- * (`job-ids.ts`), regardless of `x-cache-ttl`.
+ * Whether the key of the arriving message decides about it. Such a message is a duplicate only while a job with that key is in the queue
+ * (`keyed-jobs.ts`), regardless of `x-cache-ttl`.
  */
 export const isKeyed = ({ version, arriving }: ShardState, { config }: QueueState): boolean =>
   arriving.isKeyed && config.track !== undefined && version >= VERSIONS.v1_1_0;

@@ -35,9 +35,9 @@ export function changeTracking(state: ShardState, queue: QueueState, before: Que
   for (const chunk of queue.messages.chunks?.values() ?? []) {
     if (chunk.storage?.tracked === undefined) continue;
     state.tracker.touch(chunk);
-    chunk.storage.tracked = undefined;
+    chunk.storage.tracked = chunk.storage.keys = chunk.storage.keyedIds = undefined;
   }
-  tracking.living = new Tracking(queue.id, queue.messages).living;
+  ({ living: tracking.living, keys: tracking.keys } = new Tracking(queue.id, queue.messages));
 }
 
 /** Results are remembered as long as the ends of their messages. */

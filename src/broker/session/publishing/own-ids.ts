@@ -1,0 +1,36 @@
+import { digestOf } from '../../../lib/digest.ts';
+import { ID_HEADER } from '../../../message/job-key.ts';
+import { type JobFields, TRACKED_ID } from '../../../message/message-block.ts';
+import { withOwnId } from '../../../message/own-id.ts';
+import { decodeProperties } from '../../../message/properties.ts';
+import type { Publish } from '../../port/broker.ts';
+import type { RoutePlan } from './targets.ts';
+
+/**
+ * A client sends the key of a job as its message id, and a schedule sends its own id for each run. The node makes that the job's key, and
+ * gives the job an id of its own. So clients need not know whether an upgrade is finished, and those of all releases get the same rules.
+ */
+
+/** The properties and the fields of a job with its own id. Undefined: the message keeps its id. */
+export function withKeyApart(
+  { ownId, isKeyed, origin }: Publish,
+  properties: Uint8Array,
+  fields: JobFields,
+  plan: RoutePlan,
+): (JobFields & { readonly properties: Uint8Array }) | undefined {
+  if (ownId === undefined) return undefined;
+  // A queue that does not track its jobs has no keys.
+  if (!(isKeyed ? plan.idHeaders.includes(TRACKED_ID) : origin?.isFixedRun && plan.hasJobIds)) return undefined;
+  const known = decodeProperties(properties);
+  const key = known?.messageId;
+  const own = key ? withOwnId(known, ownId, key, [ID_HEADER, ...plan.idHeaders]) : undefined;
+  if (own === undefined) return undefined;
+  return {
+    properties: own,
+    // Queues without keys go on to deduplicate by the ids that the publisher has sent.
+    ids: fields.ids!.map(id => (id.header === TRACKED_ID ? { header: TRACKED_ID, digest: digestOf(ownId) } : id)),
+    origin: { ...fields.origin, isFixedRun: false, sharesId: false },
+    key: { digest: digestOf(key!), jobId: ownId },
+    isKeyed: true,
+  };
+}

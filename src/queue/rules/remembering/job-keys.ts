@@ -1,0 +1,94 @@
+import type { Digest } from '../../../lib/digest.ts';
+import { type JobAlias, trackedDigestIn } from '../../../message/message-block.ts';
+import { NOT_FOUND } from '../../pages/id-table.ts';
+import { keyedIdAt, setKeyedId } from '../../pages/key-columns.ts';
+import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { hasSharedKey, sharedKeyOf } from '../earlier/earlier-job-ids.ts';
+
+/**
+ * Finds jobs by their keys. Each job has an id of its own, so no rule for states, results or cancellations knows of keys.
+ *
+ * The last job that has arrived with a key holds it until it leaves the queue (`Tracking.keys`). It then leaves an alias among the ends:
+ * a record with the job's id, under a digest that follows from the key. So the alias is forgotten, and backed up, with the job's end. A
+ * replay leaves such an alias for the id of its original.
+ */
+
+/** Keep the aliases apart from the ends of jobs whose ids have the same text. The numbers are on disk. */
+const ALIAS = { key: 0x6b65_7973, replay: 0x7265_706c } as const;
+
+const aliasDigest = (kind: keyof typeof ALIAS, [a, b, c]: Digest): Digest => [(a ^ ALIAS[kind]) >>> 0, b, c];
+
+function addAlias(state: ShardState, queue: QueueState, kind: keyof typeof ALIAS, { digest, jobId }: JobAlias): void {
+  queue
+    .tracking!.ends.add(state.tracker, aliasDigest(kind, digest), state.timeMs, queue.config.track!)
+    .describe({ how: 'replaced', attempts: 0, reason: jobId }, state.version);
+}
+
+function findAlias({ timeMs }: ShardState, { tracking, config }: QueueState, kind: keyof typeof ALIAS, digest: Digest) {
+  const found = tracking!.ends.find(aliasDigest(kind, digest), timeMs, config.track!);
+  return found && { jobId: found.page.endAt(found.slot).reason!, atMs: found.page.timeAt(found.slot) };
+}
+
+/** The id of the last replay of the job with this id. */
+export const replayIdOf = (state: ShardState, queue: QueueState, id: Digest): string | undefined =>
+  findAlias(state, queue, 'replay', id)?.jobId;
+
+/** Records the key of the arriving message, which the queue has stored at `position`, and the job that it replays. */
+export function recordAliases(state: ShardState, queue: QueueState, position: number): void {
+  const { key = sharedKeyOf(state), replayOf } = state.arriving;
+  if (replayOf !== undefined) addAlias(state, queue, 'replay', replayOf);
+  if (key === undefined) return;
+  const { messages, tracking } = queue;
+  const earlier = tracking!.keys.find(key.digest);
+  if (earlier !== NOT_FOUND) {
+    const chunk = messages.chunkOfHeld(earlier);
+    dropKey(state, queue, chunk, chunk.slotOf(earlier));
+  }
+  tracking!.keys.add(key.digest, position);
+  const chunk = messages.chunkOfHeld(position);
+  setKeyedId(chunk.storage!, chunk.slotOf(position), key.jobId);
+}
+
+function dropKey(state: ShardState, { tracking }: QueueState, chunk: ReferenceChunk, slot: number): void {
+  state.tracker.touch(chunk);
+  tracking!.keys.remove(chunk, slot);
+  chunk.storage!.keys!.fill(0, slot * 3, slot * 3 + 3);
+}
+
+/** Frees the key of a message that leaves the queue. */
+export function releaseKey(state: ShardState, queue: QueueState, chunk: ReferenceChunk, slot: number): void {
+  const digest = chunk.storage!.idOf(slot, 'keys');
+  if (digest === undefined) return;
+  const jobId = keyedIdAt(chunk.storage!, slot);
+  dropKey(state, queue, chunk, slot);
+  if (jobId !== '') addAlias(state, queue, 'key', { digest, jobId });
+}
+
+/** The id of the waiting, delayed or running job with the key of the arriving message. Empty: its id is the key. Undefined: there is none. */
+export function keyHolder(state: ShardState, queue: QueueState): string | undefined {
+  const key = state.arriving.key?.digest ?? trackedDigestIn(state.arriving.ids);
+  if (key === undefined) return undefined;
+  const { messages, tracking } = queue;
+  const position = tracking!.keys.find(key);
+  if (position === NOT_FOUND || !messages.isInQueue(position)) return hasSharedKey(state, queue, key) ? '' : undefined;
+  const chunk = messages.chunkOfHeld(position);
+  return keyedIdAt(chunk.storage!, chunk.slotOf(position));
+}
+
+/** The id of the last job whose key has this digest. Undefined: there is none, or a job with that id is in the queue or has ended later. */
+export function lastJobWithKey(state: ShardState, queue: QueueState, key: Digest): string | undefined {
+  const { messages, tracking, config } = queue;
+  if (tracking === undefined || config.track === undefined) return undefined;
+  const own = tracking.living.find(key);
+  if (own !== NOT_FOUND && messages.isInQueue(own)) return undefined;
+  const position = tracking.keys.find(key);
+  if (position !== NOT_FOUND) {
+    const chunk = messages.chunkOfHeld(position);
+    return keyedIdAt(chunk.storage!, chunk.slotOf(position)) || undefined;
+  }
+  const alias = findAlias(state, queue, 'key', key);
+  const end = alias && tracking.ends.find(key, state.timeMs, config.track);
+  return end !== undefined && end.page.timeAt(end.slot) > alias!.atMs ? undefined : alias?.jobId;
+}
