@@ -80,6 +80,8 @@ export type Definition =
       readonly isImplied?: true;
       /** The settings of a queue with a preset, which are a declaration: see `declaredSettings`. */
       readonly isDeclared?: true;
+      /** What the import has changed in the value. */
+      readonly warnings?: readonly string[];
     } & Parameter)
   /** An entry that this broker does not support. It is reported, never silently dropped. */
   | { readonly kind: 'unsupported'; readonly item: string; readonly why: string }

@@ -37,6 +37,8 @@ import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import type { FieldTable } from '../../message/field-table.ts';
+import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
+import { movedShovel } from '../../service-definitions/shovel/other-vhost.ts';
 import { unknownFields } from '../parameters/job-queue-warnings.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
 import {
@@ -99,7 +101,11 @@ export function parseDefinitions(
   const definitions: Definition[] = [];
   const problems: string[] = [];
   const version = document.rabbitmq_version ?? document.rabbit_version;
-  const context: Context = { vhost: options.vhost, version: typeof version === 'string' ? version : '' };
+  const context: Context = {
+    vhost: options.vhost,
+    version: typeof version === 'string' ? version : '',
+    origin: document.original_vhost_name,
+  };
   for (const section of SECTIONS) {
     const entries = document[section] ?? [];
     if (!Array.isArray(entries)) {
@@ -133,6 +139,8 @@ export function parseDefinitions(
 interface Context {
   readonly vhost: string | undefined;
   readonly version: string;
+  /** The vhost that was exported, if the document has only one. */
+  readonly origin?: unknown;
 }
 
 function parseEntry(section: Section, fields: DefinitionFields, context: Context): readonly Definition[] {
@@ -260,6 +268,16 @@ function parseParameter(fields: DefinitionFields, context: Context): readonly De
     return parsePolicy(new DefinitionFields(fields.get('value')), component, { vhost, name });
   }
   if (component === JOB_SETTINGS) return [jobSettings({ vhost, name }, fields.json('value'))];
+  if (component === SHOVEL && context.vhost !== undefined) {
+    const origin = fields.get('vhost') ?? context.origin;
+    const { value, warnings } = movedShovel(
+      fields.json('value'),
+      typeof origin === 'string' ? origin : undefined,
+      vhost,
+    );
+    const shovel = checkedParameter({ vhost, component, name, value: jsonText(value) });
+    return [shovel.kind === 'parameter' ? { ...shovel, warnings } : shovel];
+  }
   return [checkedParameter({ vhost, component, name, value: jsonText(fields.json('value')) })];
 }
 

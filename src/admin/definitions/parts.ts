@@ -28,9 +28,9 @@ export function* partDocuments(
   document: Document,
   textsOf: (list: readonly unknown[]) => Iterable<string>,
 ): Generator<string> {
-  const { rabbit_version, rabbitmq_version } = document;
-  const versions = longJsonText({ rabbit_version, rabbitmq_version }).slice(0, -1);
-  const head = versions.length > 1 ? `${versions},` : versions;
+  const { rabbit_version, rabbitmq_version, original_vhost_name } = document;
+  const about = longJsonText({ rabbit_version, rabbitmq_version, original_vhost_name }).slice(0, -1);
+  const head = about.length > 1 ? `${about},` : about;
   for (const section of SECTIONS) {
     const list = document[section];
     if (!Array.isArray(list)) continue;

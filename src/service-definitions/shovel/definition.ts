@@ -187,7 +187,7 @@ function joinsHereAndThere({ source, destination }: ShovelDefinition): boolean {
 }
 
 /** Whether a definition means the broker itself. Those of LavinMQ reach its queues in this way. */
-const isOwnMachine = (address: AmqpAddress): boolean =>
+export const isOwnMachine = (address: AmqpAddress): boolean =>
   address.kind === 'remote' &&
   ['localhost', '127.0.0.1', '::1'].includes(address.host) &&
   address.port === (address.tls === undefined ? 5672 : 5671);

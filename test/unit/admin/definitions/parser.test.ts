@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type Definition, itemName } from '../../../../src/admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../../../src/admin/definitions/parser.ts';
+import { definitionParts } from '../../../../src/admin/definitions/parts.ts';
 import { table, text } from '../../../harness/broker/metadata.ts';
 
 const fixture = (name: string): unknown =>
@@ -290,5 +291,44 @@ describe('what is wrong in a document', () => {
     let nested: unknown = 1;
     for (let i = 0; i < 5_000; i++) nested = { nested };
     expect(problems({ queues: [queue({ arguments: nested })] })[0]).toMatch(/nested more than 32 levels deep/);
+  });
+});
+
+describe('a shovel that is imported into another vhost', () => {
+  const HOOK = 'https://example.com/first';
+  const REMOTE = 'amqp://u:p@other/first';
+
+  /** The URIs and warnings after an import into `a/b`, in parts, as the command line and the HTTP API send it. */
+  function moved(about: object, entry: object, source: string | string[], destination: string) {
+    const value = { 'src-uri': source, 'src-queue': 'q', 'dest-uri': destination };
+    const document = { ...about, parameters: [{ ...entry, component: 'shovel', name: 's', value }] };
+    const [shovel] = [...definitionParts(document)].flatMap(part => parsed(JSON.parse(part), 'a/b'));
+    if (shovel?.kind !== 'parameter') throw new Error('no shovel');
+    const { 'src-uri': from, 'dest-uri': to } = JSON.parse(shovel.value);
+    return { uris: [from, to], warnings: shovel.warnings };
+  }
+
+  it.each<[string, string | string[], string, unknown[]]>([
+    ['/', 'amqp://', HOOK, ['amqp:///a%2Fb', HOOK]],
+    ['/', 'amqp:///', 'amqp:///%2f', ['amqp:///a%2Fb', 'amqp:///a%2Fb']],
+    ['first', 'amqp://u:p@/first?heartbeat=5', REMOTE, ['amqp://u:p@/a%2Fb?heartbeat=5', REMOTE]],
+    ['first', ['amqp://u:p@localhost/first', REMOTE], REMOTE, [['amqp://u:p@localhost/a%2Fb', REMOTE], REMOTE]],
+    ['first', 'amqp:///first', 'amqp:///archive', ['amqp:///a%2Fb', 'amqp:///archive']],
+    ['a/b', 'amqp:///first', HOOK, ['amqp:///first', HOOK]],
+  ])('from %s, with %j and %s, has its ends there', (origin, source, destination, uris) => {
+    expect(moved({ original_vhost_name: origin }, {}, source, destination).uris).toEqual(uris);
+    expect(moved({}, { vhost: origin }, source, destination).uris).toEqual(uris);
+  });
+
+  it('says what has changed, and which end is still elsewhere', () => {
+    expect(moved({}, { vhost: 'first' }, 'amqp:///shared', 'amqp:///first').warnings).toEqual([
+      "it still reads from vhost 'shared'",
+      "it publishes to vhost 'a/b' instead of 'first'",
+    ]);
+  });
+
+  it('comes from the only vhost in its URIs, if the file does not name one', () => {
+    expect(moved({}, {}, 'amqp:///first', HOOK).uris).toEqual(['amqp:///a%2Fb', HOOK]);
+    expect(moved({}, {}, 'amqp:///first', 'amqp:///second').uris).toEqual(['amqp:///first', 'amqp:///second']);
   });
 });
