@@ -25,7 +25,7 @@ import { queueDestination } from '../records/topology-records.ts';
 import type { FailureKind } from './failure-groups.ts';
 import { isInState, type Standing, type TrackedState } from './queued-jobs.ts';
 import type { StreamRange } from './stream-search.ts';
-import { textPart } from './text-part.ts';
+import { meantPart, textPart } from './text-part.ts';
 
 type FailureCriteria = { readonly [Field in keyof FailureKind]?: FailureKind[Field] | undefined } & {
   /**
@@ -321,8 +321,8 @@ const hasValue = (name: string, value: string): Condition => {
 };
 
 const hasPart = (name: string, value: string): Condition => {
-  const { isInText, isInBody } = textPart(value);
-  if (name !== '') return hasHeader(name, isInText);
+  if (name !== '') return hasHeader(name, textPart(value).isInText);
+  const { isInText, isInBody } = meantPart(value);
   // JSON escapes these characters, so a name with them differs from its bytes in the body. Finding the name takes time.
   const mayBeEscaped = /[\\/]/.test(value);
   return ({ routingKey, properties, body, standing }) => {
