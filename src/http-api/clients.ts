@@ -15,6 +15,8 @@ type Unacknowledged = {
 export type ConnectionRow = NamedPeer &
   Login &
   Rated<'recv_oct' | 'send_oct'> & {
+    /** The id that `warren connections list` shows. Exclusive queues have it as `exclusive_owner`. */
+    readonly id: string;
     readonly vhost: string;
     readonly state: string;
     readonly type: string;

@@ -13,6 +13,8 @@ export type Parameter = {
   readonly component?: string;
   readonly name: string;
   readonly value: unknown;
+  /** True for a shovel, schedule or upstream that is paused. With this field, `PUT` sets it without starting it. */
+  readonly paused?: boolean;
 };
 
 export type GivenValue = { readonly value: unknown; readonly source: string; readonly policy: string | null };

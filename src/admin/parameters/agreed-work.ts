@@ -60,15 +60,18 @@ export abstract class AgreedWork {
     return DONE;
   }
 
-  /** Defines the work or changes its definition, and starts it. Applications repeat that at each start, so unchanged work keeps its pause. */
-  async set({ vhost, name }: NameInVhost, value: JsonValue, setter: Setter): Promise<Result<void>> {
+  /**
+   * Defines the work or changes its definition, and starts it unless `isPaused`. Applications repeat that at each start, so unchanged work
+   * keeps its pause.
+   */
+  async set({ vhost, name }: NameInVhost, value: JsonValue, setter: Setter, isPaused = false): Promise<Result<void>> {
     const parameter = { vhost, component: this.component, name, value: jsonText(value) };
     const refused = this.refusalOf(parameter, setter);
     if (refused !== undefined) return refused;
     const before = this.find({ vhost, name });
     if (before?.value === parameter.value && this.isPausedByOperator({ vhost, name })) return DONE;
     const set = await this.#change(parameter);
-    const agreed = set.ok ? await this.#agreeTo(parameter) : set;
+    const agreed = set.ok ? await (isPaused ? this.pause({ vhost, name }) : this.#agreeTo(parameter)) : set;
     return agreed.ok ? this.replaced(before) : agreed;
   }
 

@@ -86,3 +86,11 @@ export const nodeName = (name: string): string => name.replace(/^rabbit@/, '');
 export const valueText = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
 
 export const capitalized = (text: string): string => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
+
+const NAMED_MAX = 8;
+
+/** The first few names, and the number of the others: `a, b and c`. */
+export function namesText(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? [`${count(names.length - NAMED_MAX)} more`] : [];
+  return new Intl.ListFormat('en-GB').format([...names.slice(0, NAMED_MAX), ...more]);
+}

@@ -53,6 +53,8 @@ export interface Polled<Data> {
   readonly data: Data | undefined;
   /** The error of the last request; `data` is then from an earlier one. */
   readonly error: ApiError | undefined;
+  /** Whether `data` is only remembered from an earlier visit. */
+  readonly isOld: boolean;
   readonly reload: () => void;
 }
 
@@ -118,6 +120,7 @@ export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY
   const [, setTurn] = useState(0);
   const error = useRef<ApiError | undefined>(undefined);
   const asked = useRef(path);
+  const answered = useRef<string | undefined>(undefined);
   if (asked.current !== path) {
     asked.current = path;
     error.current = undefined;
@@ -128,6 +131,7 @@ export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY
       const answer = await ask(path);
       if (signal.aborted) return;
       remember(path, answer);
+      answered.current = path;
       error.current = undefined;
     } catch (thrown) {
       if (signal.aborted) return;
@@ -139,6 +143,13 @@ export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY
   return {
     data: path === undefined ? undefined : (remembered.get(path) as Answer<'GET', P>),
     error: error.current,
+    isOld: answered.current !== path,
     reload,
   };
+}
+
+/** Like `usePolled`, but never with a remembered answer, because a dialog must not state an outdated number. */
+export function useCurrent<P extends string>(path: P | undefined): Polled<Answer<'GET', P>> {
+  const polled = usePolled(path);
+  return polled.isOld ? { ...polled, data: undefined } : polled;
 }

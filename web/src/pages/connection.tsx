@@ -106,7 +106,6 @@ export function ConnectionPage({ name }: { readonly name: string }) {
         <CloseConnection
           name={row.name}
           client={clientName(row)}
-          held={channels?.reduce((sum, { messages_unacknowledged: held }) => sum + held, 0) ?? 0}
           onDone={() => go(['connections'])}
           onClose={() => setClosing(false)}
         />

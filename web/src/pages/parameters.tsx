@@ -5,7 +5,7 @@ import { type Polled, usePolled } from '../lib/polled.ts';
 import { FormDialog } from '../parts/dialog.tsx';
 import { AreaField, ChoiceField, jsonOf, TextField } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
-import { Removal } from '../parts/removal.tsx';
+import { ParameterRemoval } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 
@@ -15,7 +15,7 @@ const ELSEWHERE = ['operator_policy', 'vhost-limits', 'schedule', 'shovel'];
 /** A global parameter that cannot be changed. */
 const CLUSTER_ID = 'internal_cluster_id';
 
-const pathOf = ({ vhost, component = '', name }: Omit<Parameter, 'value'>): string =>
+const pathOf = ({ vhost, component = '', name }: Omit<Parameter, 'value'>) =>
   vhost === undefined
     ? at('global-parameters/:name', name)
     : at('parameters/:component/:vhost/:name', component, vhost, name);
@@ -104,16 +104,14 @@ function ParameterList({ title, note, polled: { data, error, reload }, isOfClust
         </table>
       )}
       {removed !== undefined && (
-        <Removal
-          title={`Remove ${removed.name}?`}
-          remove={() => api('DELETE', pathOf(removed))}
-          done={`Removed ${removed.name}.`}
-          restore={() => put(removed)}
+        <ParameterRemoval
+          path={pathOf(removed)}
+          what={`parameter ${removed.name}`}
           onClose={() => setRemoved(undefined)}
           onDone={reload}
         >
           <p>Tools that read it find nothing from then on.</p>
-        </Removal>
+        </ParameterRemoval>
       )}
       {edited !== undefined && (
         <EditParameter

@@ -9,14 +9,11 @@ import { CsvButton } from '../parts/csv-button.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
 import { AreaField, ChoiceField, objectOf, TextField } from '../parts/fields.tsx';
 import { complain, say } from '../parts/notices.tsx';
-import { Removal } from '../parts/removal.tsx';
+import { ParameterRemoval } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 
 type Place = Pick<Schedule, 'vhost' | 'name'>;
-
-/** A definition is requested once, to restore the schedule. */
-const DEFINITION_EVERY_MS = 3_600_000;
 
 const definitionPath = ({ vhost, name }: Place) => at('parameters/:component/:vhost/:name', 'schedule', vhost, name);
 const schedulePath = ({ vhost, name }: Place) => at('schedules/vhost/:vhost/:name', vhost, name);
@@ -171,17 +168,10 @@ interface RemoveProps {
 }
 
 function RemoveSchedule({ schedule, ...dialog }: RemoveProps) {
-  const { data } = usePolled(definitionPath(schedule), DEFINITION_EVERY_MS);
   return (
-    <Removal
-      title={`Remove the schedule ${schedule.name}?`}
-      remove={() => api('DELETE', definitionPath(schedule))}
-      done={`Removed the schedule ${schedule.name}.`}
-      {...(data === undefined ? {} : { restore: () => api('PUT', definitionPath(schedule), { value: data.value }) })}
-      {...dialog}
-    >
+    <ParameterRemoval path={definitionPath(schedule)} what={`schedule ${schedule.name}`} {...dialog}>
       <p>It publishes no more messages. Messages that it has already published stay in their queues.</p>
-    </Removal>
+    </ParameterRemoval>
   );
 }
 

@@ -37,6 +37,8 @@ interface FormDialogProps extends DialogProps {
   readonly refusal?: string;
   readonly isDangerous?: boolean;
   readonly isReady?: boolean;
+  /** What the action would take away. It stays in view beside the button, however long the form is. */
+  readonly losses?: ComponentChildren;
   /** If it throws, the dialog shows the error and stays open. */
   readonly run: () => Promise<void>;
 }
@@ -46,6 +48,7 @@ export function FormDialog({
   refusal = 'Cancel',
   isDangerous,
   isReady = true,
+  losses,
   run,
   children,
   ...dialog
@@ -75,12 +78,15 @@ export function FormDialog({
     <Dialog {...dialog} onClose={close}>
       <form onSubmit={event => void submit(event)}>
         <div class="fields">{children}</div>
-        {problem !== '' && (
-          <p class="problem" role="alert">
-            {problem}
-          </p>
-        )}
         <footer>
+          <div class="outcome">
+            {losses}
+            {problem !== '' && (
+              <p class="problem" role="alert">
+                {problem}
+              </p>
+            )}
+          </div>
           <button type="button" onClick={close}>
             {isRunning ? 'Close' : refusal}
           </button>

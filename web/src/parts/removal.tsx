@@ -1,7 +1,10 @@
 import type { ComponentChildren } from 'preact';
+import { useRef } from 'preact/hooks';
 import type { Page } from '../../../src/http-api/common.ts';
 import type { PathTo } from '../../../src/http-api/paths.ts';
-import { usePolled } from '../lib/polled.ts';
+import type { Parameter } from '../../../src/http-api/settings.ts';
+import { api, putNew } from '../lib/api.ts';
+import { useCurrent } from '../lib/polled.ts';
 import { FormDialog } from './dialog.tsx';
 import { say } from './notices.tsx';
 
@@ -39,8 +42,32 @@ export function Removal(props: RemovalProps) {
   );
 }
 
+interface ParameterProps extends Pick<RemovalProps, 'onDone' | 'onClose' | 'children'> {
+  readonly path: PathTo<'GET', Parameter>;
+  /** Such as `schedule nightly`. */
+  readonly what: string;
+}
+
+/** Removes a parameter. *Undo* puts it back as it was at its removal, so a paused shovel, schedule or upstream does not start. */
+export function ParameterRemoval({ path, what, ...dialog }: ParameterProps) {
+  const removed = useRef<Parameter | undefined>(undefined);
+  const remove = async (): Promise<void> => {
+    removed.current = await api('GET', path);
+    await api('DELETE', path);
+  };
+  return (
+    <Removal
+      title={`Remove the ${what}?`}
+      remove={remove}
+      done={`Removed the ${what}.`}
+      restore={() => putNew(`another ${what}`, path, removed.current)}
+      {...dialog}
+    />
+  );
+}
+
 /** The number of rows that match a condition such as `policy=short`; undefined before the first answer. */
 export function useRowCount(list: PathTo<'GET', Page<unknown>>, where: string): number | undefined {
   const query = new URLSearchParams({ page_size: '1', columns: 'name', where });
-  return usePolled(`${list}?page=1&${query}`).data?.filtered_count;
+  return useCurrent(`${list}?page=1&${query}`).data?.filtered_count;
 }

@@ -17,7 +17,7 @@ import { isOfMove } from '../../../service-definitions/shovel/move.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, created, NO_CONTENT, ok, stored, withWarnings } from '../requests/endpoint.ts';
-import { anything, fields } from '../requests/fields.ts';
+import { anything, fields, flag, optional } from '../requests/fields.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { compareNames, vhostOf, visible } from '../requests/vhost-scope.ts';
@@ -33,8 +33,11 @@ const parameterJson = ({ vhost, component, name, value }: Parameter) => ({
   value: parseJson(value) ?? null,
 });
 
-const shownJson = (call: Call, parameter: Parameter) =>
-  parameterJson(call.management.parameters.shownTo(parameter, setterOf(call)));
+/** `PUT` takes a row as its body, so paused work that is put back does not start. */
+const shownJson = (call: Call, parameter: Parameter) => ({
+  ...parameterJson(call.management.parameters.shownTo(parameter, setterOf(call))),
+  ...(call.management.parameters.isPaused(parameter) && { paused: true }),
+});
 
 /** RabbitMQ keeps limits of vhosts as parameters with this name; here they are separate records. */
 const LIMITS_NAME = 'limits';
@@ -77,7 +80,7 @@ async function globalParameters({ management, broker }: Call): Promise<readonly 
 }
 
 const listGlobalParameters = action('policymaker', async (call: Call) =>
-  ok((await globalParameters(call)).map(parameterJson)),
+  ok((await globalParameters(call)).map(parameter => shownJson(call, parameter))),
 );
 
 function keyOf(call: Call): ParameterKey {
@@ -152,10 +155,12 @@ const setParameter = action(
     if (key.vhost !== undefined) checkValue(key.component, value);
     const isThere = parameters.get(key) !== undefined;
     const warnings = await policyWarnings(call, key, jsonText(value));
-    const own = orRefuse(await parameters.setParameter({ ...key, value: jsonText(value) }, setterOf(call)));
+    const own = orRefuse(
+      await parameters.setParameter({ ...key, value: jsonText(value) }, setterOf(call), call.body.paused),
+    );
     return stored(isThere, [...warnings, ...own]);
   },
-  fields({ value: anything }),
+  fields({ value: anything, paused: optional(flag) }),
 );
 
 const clearParameter = action('policymaker', async (call: Call) => {

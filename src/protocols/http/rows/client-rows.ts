@@ -41,6 +41,7 @@ export function connectionJson({ management, rates }: Call, row: ConnectionRow) 
     host: local.host,
     port: local.port,
     connected_at: connectedAtMs,
+    id: connectionId(owner),
     user_provided_name: clientName,
     container_id: details?.containerId,
     client_properties: {

@@ -21,6 +21,8 @@ const APPLY_TO = [
 ] as const;
 
 const LIMIT = 'x-max-length';
+/** A new length limit refuses further messages, and deletes none. */
+const NEW_LIMIT: Typed = { [LIMIT]: '', 'x-overflow': 'reject-publish' };
 
 /** A setting for exchanges. */
 const ALTERNATE_EXCHANGE: QueueArgument = {
@@ -71,7 +73,7 @@ function PolicyForm({
   const [applyTo, setApplyTo] = useState(policy?.['apply-to'] ?? 'queues');
   const [priority, setPriority] = useState(String(policy?.priority ?? 0));
   const [typed, setTyped] = useState<Typed>(() =>
-    limited === undefined ? typedOf(known, policy?.definition ?? {}) : { [LIMIT]: '' },
+    limited === undefined ? typedOf(known, policy?.definition ?? {}) : NEW_LIMIT,
   );
   const [more, setMore] = useState(() => moreOf(known, policy?.definition ?? {}));
   // Settings without a field are shown as JSON.

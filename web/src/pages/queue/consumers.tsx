@@ -53,7 +53,6 @@ const columnsFor = (
         {
           title: '',
           width: 80,
-          from: 420,
           cell: (row: Taker) => (
             <button type="button" class="quiet" aria-label={`Close ${nameOf(row)}`} onClick={() => close(row)}>
               Close…
@@ -106,7 +105,6 @@ export function Consumers({ of: queue }: { readonly of: QueueDetails }) {
         <CloseConnection
           name={closing.channel_details.connection_name}
           client={nameOf(closing)}
-          held={closing.messages_unacknowledged}
           onDone={() => {}}
           onClose={() => setClosing(undefined)}
         />

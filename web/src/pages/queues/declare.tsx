@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { DeclaredJobQueue } from '../../../../src/http-api/settings.ts';
-import { ApiError, at, putNew } from '../../lib/api.ts';
+import { ApiError, at, putNew, textOf } from '../../lib/api.ts';
 import { go } from '../../lib/route.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { AreaField, ChoiceField, objectOf, TextField } from '../../parts/fields.tsx';
@@ -20,7 +20,7 @@ interface DeclareProps {
   readonly onDone: () => void;
 }
 
-/** Declares a queue unless it exists. An existing queue is not changed. */
+/** Declares a dead-letter queue unless it exists. An existing queue is not changed. */
 async function makeIfMissing(vhost: string, name: string): Promise<void> {
   try {
     await putNew(`a queue called ${name}`, at('queues/:vhost/:queue', vhost, name), {
@@ -28,7 +28,8 @@ async function makeIfMissing(vhost: string, name: string): Promise<void> {
       arguments: { 'x-queue-type': 'quorum' },
     });
   } catch (error) {
-    if (!(error instanceof ApiError) || error.status !== 412) throw error;
+    if (error instanceof ApiError && error.status === 412) return;
+    complain(new Error(`The dead-letter queue ${name} was not created: ${textOf(error)}`));
   }
 }
 
@@ -60,11 +61,12 @@ export function DeclareQueue({ onClose, onDone }: DeclareProps) {
       ...argumentsOf(known, typed),
       ...objectOf(more, 'More arguments'),
     };
-    if (retries.isOn && !isStream) await makeIfMissing(vhost, failedQueue(retries, name));
     await putNew(`a queue called ${name}`, at('queues/:vhost/:queue', vhost, name), {
       durable: true,
       arguments: given,
     });
+    // The dead-letter queue comes second, so that a refused queue leaves nothing behind. Dead letters wait until it exists.
+    if (retries.isOn && !isStream) await makeIfMissing(vhost, failedQueue(retries, name));
   };
   const run = async (): Promise<void> => {
     await (isJobs ? createJobQueue() : createQueue());

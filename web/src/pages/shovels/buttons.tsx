@@ -3,8 +3,7 @@ import type { Shovel } from '../../../../src/http-api/services.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
 import { complain } from '../../parts/notices.tsx';
-import { Removal } from '../../parts/removal.tsx';
-import { useDefinition } from './definition.ts';
+import { ParameterRemoval } from '../../parts/removal.tsx';
 import { definitionPath, isWebhook, type Place } from './shovel.ts';
 
 async function change({ vhost, name }: Place, word: 'pause' | 'resume', reload: () => void): Promise<void> {
@@ -24,16 +23,9 @@ interface RemoveProps {
 
 function RemoveShovel({ shovel, ...dialog }: RemoveProps) {
   const { name, exact_state: state, forwarded, pending = 0 } = shovel;
-  const { definition: value } = useDefinition(shovel);
   const kind = isWebhook(shovel) ? 'webhook' : 'shovel';
   return (
-    <Removal
-      title={`Remove the ${kind} ${name}?`}
-      remove={() => api('DELETE', definitionPath(shovel))}
-      done={`Removed the ${kind} ${name}.`}
-      {...(value === undefined ? {} : { restore: () => api('PUT', definitionPath(shovel), { value }) })}
-      {...dialog}
-    >
+    <ParameterRemoval path={definitionPath(shovel)} what={`${kind} ${name}`} {...dialog}>
       <p>
         It is {state}, and has moved {plural(forwarded ?? 0, 'message')}
         {pending > 0 && `, with ${plural(pending, 'message')} in flight`}.{' '}
@@ -42,7 +34,7 @@ function RemoveShovel({ shovel, ...dialog }: RemoveProps) {
           : 'Its queue for the exchange is deleted, with all messages that it has not moved.'}
       </p>
       {isWebhook(shovel) && <p>Its secret is deleted. A new webhook with this name gets another one.</p>}
-    </Removal>
+    </ParameterRemoval>
   );
 }
 
