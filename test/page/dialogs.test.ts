@@ -54,6 +54,129 @@ const upload = (page: Page, name: string, definitions: unknown) =>
     .getByLabel('File with definitions')
     .setInputFiles({ name, mimeType: 'application/json', buffer: Buffer.from(JSON.stringify(definitions)) });
 
+async function choose(page: Page, name: string): Promise<void> {
+  await press(page, 'More');
+  await page.getByRole('menuitem', { name }).click();
+}
+
+describe('with messages that arrive while the dialog is open,', () => {
+  it('the deletion of an empty queue is refused, and shows the new count', async () => {
+    await publish('growing', 0);
+    const page = await test.open('/queues/%2F/growing');
+    await choose(page, 'Delete…');
+    await shown(page, 'No messages, no consumers.');
+    await publish('growing', 30);
+    await press(page, 'Delete the queue');
+    await shown(page, 'Nothing was changed');
+    await shown(page, '30 messages will be deleted.');
+    expect(await test.ready('growing')).toBe(30);
+    // A queue that never stops growing can be deleted, too.
+    await page.getByLabel('Type growing to continue').fill('growing');
+    await page.getByLabel('Also delete the messages that arrive').check();
+    await publish('growing', 1);
+    await press(page, 'Delete the queue');
+    await page.getByText('Deleted growing.').waitFor();
+    expect(await statusOf('queues/%2F/growing')).toBe(404);
+  });
+
+  it('a purge deletes the number on its button, which is that of its dry run', async () => {
+    await publish('purged', 0);
+    const page = await test.open('/queues/%2F/purged');
+    await page.getByRole('button', { name: 'More' }).waitFor();
+    // The page itself still shows an empty queue.
+    await publish('purged', 5);
+    await choose(page, 'Purge…');
+    await shown(page, '5 waiting');
+    await publish('purged', 40);
+    await press(page, 'Delete 5 messages');
+    await page.getByText('Deleted 5 messages.').waitFor();
+    expect(await test.ready('purged')).toBe(40);
+  });
+
+  it('a purge of several queues leaves them, and a deletion leaves the queue that has grown', async () => {
+    await Promise.all([publish('pair-a', 2), publish('pair-b', 3)]);
+    const page = await test.open('/queues?filter=pair-');
+    const act = async (action: string, messages: number): Promise<void> => {
+      for (const queue of ['pair-a', 'pair-b']) await page.getByLabel(`Select ${queue}`).check();
+      await press(page, `${action}…`);
+      await shown(page, `${messages} messages will be deleted.`);
+      await publish('pair-a', 4);
+      await press(page, `${action} 2 queues`);
+    };
+    await act('Purge', 5);
+    await page.getByText('Purged 2 queues.').waitFor();
+    expect([await test.ready('pair-a'), await test.ready('pair-b')]).toEqual([4, 0]);
+    await act('Delete', 4);
+    await page.getByText('Deleted 1 queue.').waitFor();
+    expect([await test.ready('pair-a'), await statusOf('queues/%2F/pair-b')]).toEqual([8, 404]);
+  });
+
+  it('the deletion of a virtual host is refused', async () => {
+    await put('vhosts/doomed');
+    await publish('jobs', 2, 'doomed');
+    const page = await test.open('/vhosts');
+    await page.getByRole('row', { name: 'doomed' }).getByRole('button', { name: 'Delete…' }).click();
+    await shown(page, '1 queue and 2 messages will be deleted.');
+    await publish('jobs', 1, 'doomed');
+    await page.getByLabel('Type doomed to continue').fill('doomed');
+    await press(page, 'Delete the virtual host');
+    await shown(page, '1 queue and 3 messages will be deleted.');
+    expect(await statusOf('queues/doomed/jobs')).toBe(200);
+    await press(page, 'Delete the virtual host');
+    await page.getByText('Deleted doomed.').waitFor();
+  });
+
+  it('the deletion of an exchange that delays them is refused', async () => {
+    await put('exchanges/%2F/later', {
+      type: 'x-delayed-message',
+      durable: true,
+      arguments: { 'x-delayed-type': 'fanout' },
+    });
+    const page = await test.open('/exchanges/%2F/later');
+    await press(page, 'Delete…');
+    await page.getByRole('button', { name: 'Delete the exchange' }).click({ trial: true });
+    await test.asClient(channel => {
+      channel.publish('later', '', Buffer.from('{}'), { headers: { 'x-delay': 3_600_000 } });
+      return channel.waitForConfirms();
+    });
+    await press(page, 'Delete the exchange');
+    await shown(page, '1 delayed message will be deleted.');
+    expect(await statusOf('exchanges/%2F/later')).toBe(200);
+  });
+
+  it('a move leaves them, even if those that it has shown are gone', async () => {
+    await Promise.all([publish('left', 2), publish('right', 0)]);
+    const page = await test.open('/queues/%2F/left');
+    await press(page, 'Move…');
+    await page.getByLabel('To queue').fill('right');
+    await shown(page, '2 waiting');
+    await test.asClient(channel => channel.get('left', { noAck: true }));
+    await publish('left', 3);
+    await press(page, 'Move all 2 messages');
+    await page.getByRole('region', { name: 'Bulk operations' }).getByText('1 of 1').waitFor();
+    expect([await test.ready('left'), await test.ready('right')]).toEqual([3, 1]);
+  });
+
+  it('the deletion of all failed jobs leaves them', async () => {
+    const bills = await warren.jobs<number>('bills');
+    bills.work(() => {
+      throw new PermanentError('no such account');
+    });
+    const fail = async (count: number, failed: number): Promise<void> => {
+      for (let i = 0; i < count; i++) await bills.publish(i);
+      await expect.poll(() => countsOf(test, 'bills')).toMatchObject({ failed });
+    };
+    await fail(3, 3);
+    const page = await test.open('/jobs/%2F/bills?tab=failed');
+    await press(page, 'Delete all…');
+    await shown(page, '3 failed');
+    await fail(1, 4);
+    await press(page, 'Delete 3');
+    await page.getByText('Deleted 3 jobs.').waitFor();
+    expect(await test.ready('bills.failed')).toBe(1);
+  });
+});
+
 describe('an import', () => {
   it('names its target, which is the cluster for the file of a cluster, whichever virtual host was chosen', async () => {
     await put('vhosts/chosen');
@@ -145,7 +268,8 @@ it('closing a consumer names the messages and queues of its whole connection', a
   await channel.waitForConfirms();
   const page = await test.open('/queues/%2F/idle');
   await press(page, 'Close worker');
-  await shown(page, 'receives messages from idle, mails and texts. 15 unacknowledged messages will be requeued.');
+  await shown(page, 'receives messages from idle, mails and texts.');
+  await shown(page, '15 unacknowledged messages will be requeued.');
   await shown(page, 'Its exclusive queues are deleted: answers (1 message).');
   await press(page, 'Close the connection');
   await page.getByText('Requeued 15 messages').waitFor();

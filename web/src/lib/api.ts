@@ -9,9 +9,12 @@ import { tokenHeader } from './token.ts';
 export class ApiError extends Error {
   /** The HTTP status; 0 if there was no answer. */
   readonly status: number;
-  constructor(status: number, text: string) {
+  /** The field `error` of the answer. */
+  readonly code?: unknown;
+  constructor(status: number, text: string, code?: unknown) {
     super(text);
     this.status = status;
+    this.code = code;
   }
 }
 
@@ -149,7 +152,7 @@ function refusal(path: string, status: number, text: string): ApiError {
   if (status === 401) return new ApiError(status, reason || 'Sign in first.');
   if (status === 404 && (reason === '' || reason === 'Not Found'))
     return new ApiError(status, 'Not found. It may have been deleted.');
-  return new ApiError(status, majorityText(reason) || reason || `The node answered ${status}.`);
+  return new ApiError(status, majorityText(reason) || reason || `The node answered ${status}.`, answer.error);
 }
 
 export const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

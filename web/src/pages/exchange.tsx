@@ -8,7 +8,7 @@ import { go, href } from '../lib/route.ts';
 import { rateOf } from '../lib/rows.ts';
 import { isAdministrator, useUser } from '../lib/user.ts';
 import { BindingList, traceHref } from '../parts/bindings.tsx';
-import { FormDialog } from '../parts/dialog.tsx';
+import { BoundedDialog, useLook } from '../parts/bounded.tsx';
 import { say } from '../parts/notices.tsx';
 import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { DelayedMessages } from './exchange/delayed.tsx';
@@ -148,18 +148,29 @@ function DeleteExchange({ vhost, name, onClose }: DeleteProps) {
   const place = at('exchanges/:vhost/:exchange', vhost, name);
   const { data: exchange } = usePolled(`${place}?columns=message_stats`);
   const { data: bindings } = usePolled(`${place}/bindings/source`);
-  const run = async (): Promise<void> => {
-    await api('DELETE', place);
-    say(`Deleted ${name}.`);
-    go(['exchanges']);
-  };
+  const look = useLook(place, signal => api('GET', `warren/${place}/removal`, undefined, signal));
   return (
-    <FormDialog title={`Delete ${name}?`} action="Delete the exchange" isDangerous run={run} onClose={onClose}>
+    <BoundedDialog
+      title={`Delete ${name}?`}
+      action="Delete the exchange"
+      isDangerous
+      isWhole
+      look={look}
+      run={async (answer, bound) => {
+        await api('DELETE', `${place}?${bound(answer).query}`);
+        say(`Deleted ${name}.`);
+        go(['exchanges']);
+      }}
+      onClose={onClose}
+    >
       <p>
         It now receives {rate(rateOf(exchange?.message_stats, 'publish_in'))} messages per second, and has{' '}
         {bindings === undefined ? '–' : plural(bindings.length, 'binding')}.
       </p>
       <p>Its bindings are deleted, too, and publishing to it will fail. Queues and their messages stay.</p>
-    </FormDialog>
+      {Boolean(look.answer?.messages) && (
+        <p class="warning">{plural(look.answer!.messages, 'delayed message')} will be deleted.</p>
+      )}
+    </BoundedDialog>
   );
 }

@@ -2,7 +2,9 @@ import { useState } from 'preact/hooks';
 import type { Vhost } from '../../../src/http-api/access.ts';
 import { api, at, putNew } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
+import { plural } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
+import { BoundedDialog, useLook } from '../parts/bounded.tsx';
 import { CsvButton } from '../parts/csv-button.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
 import { ChoiceField, TextField } from '../parts/fields.tsx';
@@ -163,26 +165,35 @@ interface DeleteProps {
 
 function DeleteVhost({ name, onClose, onDone }: DeleteProps) {
   const [typed, setTyped] = useState('');
-  const { data } = usePolled(`${at('queues/:vhost', name)}?page=1&page_size=1&columns=name`);
-  const run = async (): Promise<void> => {
-    await api('DELETE', at('vhosts/:vhost', name));
-    onDone();
-    say(`Deleted ${name}.`);
-  };
+  const look = useLook(name, async signal => {
+    const [dry, queues] = await Promise.all([
+      api('GET', at('warren/vhosts/:vhost/removal', name), undefined, signal),
+      api('GET', `${at('queues/:vhost', name)}?page=1&page_size=1&columns=name`, undefined, signal),
+    ]);
+    return { ...dry, queues: queues.total_count };
+  });
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Delete the virtual host ${name}?`}
       action="Delete the virtual host"
       isDangerous
+      isWhole
       isReady={typed === name}
-      run={run}
+      look={look}
+      run={async (answer, bound) => {
+        await api('DELETE', `${at('vhosts/:vhost', name)}?${bound(answer).query}`);
+        onDone();
+        say(`Deleted ${name}.`);
+      }}
       onClose={onClose}
     >
-      <p>
-        Its {data?.total_count ?? ''} queues, all their messages, its exchanges, policies and permissions are deleted
-        with it. This cannot be undone.
-      </p>
+      <p>Its queues, exchanges, policies and permissions are deleted with it. This cannot be undone.</p>
+      {look.answer !== undefined && (
+        <p class="warning">
+          {plural(look.answer.queues, 'queue')} and {plural(look.answer.messages, 'message')} will be deleted.
+        </p>
+      )}
       <TextField label={`Type ${name} to continue`} value={typed} onChange={setTyped} hasFocus />
-    </FormDialog>
+    </BoundedDialog>
   );
 }

@@ -30,7 +30,7 @@ function Dialog({ title, onClose, children }: DialogProps) {
   );
 }
 
-interface FormDialogProps extends DialogProps {
+export interface FormDialogProps extends DialogProps {
   /** The label of the button: `Delete 12 messages`. */
   readonly action: string;
   /** The text of the button that closes the dialog, if "Cancel" could be mistaken for the action. */

@@ -73,11 +73,11 @@ export function CloseConnection({ name, client, onDone, onClose }: CloseProps) {
       run={run}
       onClose={onClose}
     >
+      {queues.length > 0 && <p>Its connection receives messages from {namesText(queues)}.</p>}
       {holdings === undefined ? (
         <Waiting error={error} />
       ) : (
         <p>
-          {queues.length > 0 && `Its connection receives messages from ${namesText(queues)}. `}
           {held > 0
             ? `${plural(held, 'unacknowledged message')} will be requeued.`
             : 'It has no unacknowledged messages.'}{' '}

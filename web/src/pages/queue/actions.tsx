@@ -3,13 +3,13 @@ import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
 import { go } from '../../lib/route.ts';
-import { FormDialog } from '../../parts/dialog.tsx';
+import { BoundedDialog } from '../../parts/bounded.tsx';
 import { TextField } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
 import { startTask } from '../../parts/tasks.tsx';
-import { countOf, DryRunResult, EVERYTHING, useDryRun } from './dry-run.tsx';
+import { boundOf, DryRunResult, useDryRun } from './dry-run.tsx';
 import { useQueueNames } from './queue-names.ts';
-import { DryRunOfQueues, isInUse, QueueUse, useQueueUse } from './use.tsx';
+import { Clearing, isInUse, useClearing } from './use.tsx';
 
 export interface ActionProps {
   readonly queue: QueueRow;
@@ -17,28 +17,28 @@ export interface ActionProps {
   readonly onDone: () => void;
 }
 
-export function PurgeQueue({ queue, onClose, onDone }: ActionProps) {
-  const { vhost, name, messages_ready: ready = 0, messages_resting: delayed = 0 } = queue;
-  // A purge removes the same messages as a deletion of everything.
-  const dry = useDryRun(queue, 'delete', EVERYTHING);
-  const run = async (): Promise<void> => {
-    await api('DELETE', at('queues/:vhost/:queue/contents', vhost, name));
-    onDone();
-    say(`Purged ${name}.`);
-  };
+export function PurgeQueue({ queue: { vhost, name }, onClose, onDone }: ActionProps) {
+  const look = useClearing('purge', [{ vhost, name }]);
+  const path = at('queues/:vhost/:queue/contents', vhost, name);
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Purge ${name}?`}
-      action={`Delete ${plural(ready + delayed, 'message')}`}
+      action={`Delete ${look.answer ? plural(look.answer.messages, 'message') : 'messages'}`}
       isDangerous
-      run={run}
+      look={look}
+      run={async ({ parts: [part] }, bound) => {
+        const purged = await api('DELETE', `${path}?counted=true&${bound(part!).query}`);
+        onDone();
+        say(`Purged ${name}. Deleted ${plural(purged!.messages, 'message')}.`);
+      }}
       onClose={onClose}
     >
-      <DryRunResult of={dry} from={name} />
       <p>
-        All messages of <b>{name}</b> are deleted, except unacknowledged ones. This cannot be undone.
+        The messages of <b>{name}</b> are deleted, except unacknowledged ones and those that arrive from now on. This
+        cannot be undone.
       </p>
-    </FormDialog>
+      <Clearing of={look} />
+    </BoundedDialog>
   );
 }
 
@@ -68,54 +68,54 @@ export function PauseButton({
 }
 
 export function DeleteQueue({ queue: { vhost, name }, onClose }: Omit<ActionProps, 'onDone'>) {
-  const use = useQueueUse([{ vhost, name }]);
+  const look = useClearing('delete', [{ vhost, name }]);
   const [typed, setTyped] = useState('');
-  const run = async (): Promise<void> => {
-    await api('DELETE', at('queues/:vhost/:queue', vhost, name));
-    say(`Deleted ${name}.`);
-    go(['queues']);
-  };
+  const needsName = look.answer !== undefined && isInUse(look.answer);
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Delete ${name}?`}
       action="Delete the queue"
       isDangerous
-      isReady={use !== undefined && (!isInUse(use) || typed.trim() === name)}
-      run={run}
+      isWhole
+      isReady={!needsName || typed.trim() === name}
+      look={look}
+      run={async ({ parts: [part] }, bound) => {
+        await api('DELETE', `${at('queues/:vhost/:queue', vhost, name)}?${bound(part!).query}`);
+        say(`Deleted ${name}.`);
+        go(['queues']);
+      }}
       onClose={onClose}
     >
       <p>
         <b>{name}</b> is deleted with its bindings. This cannot be undone.
       </p>
-      <DryRunOfQueues queues={[{ vhost, name }]} use={use} takesRunning />
-      <QueueUse of={use} />
-      {use !== undefined && isInUse(use) && (
-        <TextField label={`Type ${name} to continue`} value={typed} onChange={setTyped} hasFocus />
-      )}
-    </FormDialog>
+      <Clearing of={look} />
+      {needsName && <TextField label={`Type ${name} to continue`} value={typed} onChange={setTyped} hasFocus />}
+    </BoundedDialog>
   );
 }
 
 export const HOW_MANY = { label: 'How many', type: 'number', min: 1 } as const;
 
 /** Starts a task that moves messages. It continues if the web UI is closed: see `Tasks`. */
-export function MoveMessages({ queue: { vhost, name, messages_ready: ready = 0 }, onClose, onDone }: ActionProps) {
+export function MoveMessages({ queue: { vhost, name }, onClose, onDone }: ActionProps) {
   const [to, setTo] = useState('');
   const [number, setNumber] = useState('');
   const names = useQueueNames(vhost, to).filter(one => one !== name);
-  const dry = useDryRun({ vhost, name }, 'move', names.includes(to) ? { to } : undefined);
-  const most = countOf(dry) ?? ready;
-  const all = `all ${plural(most, 'message')}`;
+  const dry = useDryRun({ vhost, name }, 'move', to === '' ? undefined : { to });
+  const { messages: found } = dry.counts;
+  const all = `all ${dry.isAll ? plural(found, 'message') : 'messages'}`;
   const run = async (): Promise<void> => {
-    const count = countOf(dry, number === '' ? undefined : Number(number));
-    await startTask(at('warren/queues/:vhost/:queue/move', vhost, name), { to, count, wait: false });
+    const bound = boundOf(dry, number === '' ? undefined : Number(number));
+    await startTask(at('warren/queues/:vhost/:queue/move', vhost, name), { to, ...bound, wait: false });
     onDone();
   };
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Move messages from ${name}`}
       action={number === '' ? `Move ${all}` : `Move ${number}`}
-      isReady={to !== '' && countOf(dry) !== 0}
+      isReady={found > 0}
+      look={dry.look}
       run={run}
       onClose={onClose}
     >
@@ -124,10 +124,10 @@ export function MoveMessages({ queue: { vhost, name, messages_ready: ready = 0 }
         {...HOW_MANY}
         value={number}
         onChange={setNumber}
-        placeholder={`all ${most}`}
+        placeholder={dry.isAll ? `all ${found}` : 'all'}
         hint="From the head of the queue, unchanged. A message leaves this queue when it is stored in the other."
       />
-      {names.includes(to) && <DryRunResult of={dry} from={name} />}
-    </FormDialog>
+      {to !== '' && dry.look.problem === undefined && <DryRunResult of={dry} from={name} />}
+    </BoundedDialog>
   );
 }

@@ -1,9 +1,9 @@
-import { useEffect, useState } from 'preact/hooks';
 import type { NameInVhost } from '../../../../src/http-api/common.ts';
 import { addedCounts, type BulkOperation, type Counts, leftTexts, STAYS } from '../../../../src/http-api/dry-runs.ts';
 import type { TakenJob } from '../../../../src/http-api/services.ts';
-import { api, at, textOf } from '../../lib/api.ts';
+import { api, at } from '../../lib/api.ts';
 import { count } from '../../lib/format.ts';
+import { type Look, useLook } from '../../parts/bounded.tsx';
 import { Warnings } from '../../parts/small.tsx';
 
 /** The maximum number of jobs that a dry run lists. A bulk operation accepts at most this many queue positions in one request. */
@@ -17,7 +17,8 @@ export interface DryRun {
   /** The first jobs that the operation would affect, at most `POSITIONS_MAX`. */
   readonly jobs: readonly TakenJob[];
   readonly isAll: boolean;
-  readonly problem?: string;
+  /** The `shown` of the last queue. */
+  readonly shown: string;
 }
 
 /** A queue, and the fields of the request that choose among its jobs. */
@@ -28,6 +29,9 @@ export interface Asked extends NameInVhost {
 /** A filter that every message matches. The node refuses a deletion without a filter. */
 export const EVERYTHING = { key: '#' };
 
+/** A dry run as far as it has come, with the means to repeat it. */
+export type Tried = DryRun & { readonly look: Look<DryRun> };
+
 /**
  * Asks the broker which jobs a bulk operation would affect, without changing any. `order` is the operation's request body, such as its
  * filter. No request is sent while `order` is undefined.
@@ -36,45 +40,44 @@ export const useDryRun = ({ vhost, name }: NameInVhost, operation: DryRun['opera
   useDryRuns(operation, order && [{ vhost, name, order }]);
 
 /** Like `useDryRun`, for several queues together. */
-export function useDryRuns(operation: DryRun['operation'], queues: readonly Asked[] | undefined): DryRun {
-  const nothing: DryRun = { operation, counts: { messages: 0 }, jobs: [], isAll: false };
-  const key = JSON.stringify(queues);
-  const [known, setKnown] = useState({ key, run: nothing });
-  useEffect(() => {
-    if (queues === undefined) return;
-    const abort = new AbortController();
-    let run = nothing;
-    const askAll = async (): Promise<void> => {
-      for (const queue of queues) {
-        const path = at('warren/queues/:vhost/:queue/dry-run', queue.vhost, queue.name);
-        let after: string | undefined;
+export function useDryRuns(operation: DryRun['operation'], queues: readonly Asked[] | undefined): Tried {
+  const nothing: DryRun = { operation, counts: { messages: 0 }, jobs: [], isAll: false, shown: '' };
+  const isTyped = queues?.some(({ order }) => Object(order).to !== undefined);
+  const look = useLook<DryRun>(
+    queues,
+    async (signal, tell) => {
+      let run = nothing;
+      for (const { vhost, name, order } of queues!) {
+        const path = at('warren/queues/:vhost/:queue/dry-run', vhost, name);
+        let next: { readonly after?: string | undefined; readonly shown?: string } = {};
         do {
           const list = POSITIONS_MAX - run.jobs.length;
-          const page = await api('POST', path, { ...queue.order, operation, after, list }, abort.signal);
-          after = page.next;
-          const jobs = [...run.jobs, ...(page.jobs ?? [])];
-          const isAll = after === undefined && queue === queues.at(-1);
-          run = { operation, counts: addedCounts(run.counts, page), jobs, isAll };
-          setKnown({ key, run });
-        } while (after !== undefined);
+          const page = await api('POST', path, { ...order, operation, list, ...next }, signal);
+          const { shown = page.shown } = next;
+          next = { after: page.next, shown };
+          run = { ...run, counts: addedCounts(run.counts, page), jobs: [...run.jobs, ...(page.jobs ?? [])], shown };
+          tell(run);
+        } while (next.after !== undefined);
       }
-    };
-    askAll().catch(error => abort.signal.aborted || setKnown({ key, run: { ...run, problem: textOf(error) } }));
-    return () => abort.abort();
-  }, [key]);
-  return known.key === key ? known.run : nothing;
+      return { ...run, isAll: true };
+    },
+    isTyped,
+  );
+  return { ...(look.answer ?? look.soFar ?? nothing), look };
 }
 
 /** Turns the dry run of a deletion into that of an action which also takes running jobs: a cancellation, or the deletion of a queue. */
-export function withRunning(run: DryRun): DryRun {
+export function withRunning(run: Tried): Tried {
   const { messages, states, stays: { [STAYS.running]: running, ...stays } = {} } = run.counts;
   if (!running) return run;
   return { ...run, counts: { ...run.counts, messages: messages + running, states: { running, ...states }, stays } };
 }
 
-/** The `count` for a task: at most `wanted`, and no more jobs than the dialog shows, however many have arrived since the dry run. */
-export const countOf = ({ counts, isAll }: DryRun, wanted?: number): number | undefined =>
-  isAll ? Math.min(counts.messages, wanted ?? counts.messages) : wanted;
+/** The fields with which a task takes at most `wanted` jobs, and none that has arrived since the dry run. */
+export const boundOf = ({ counts, shown }: DryRun, wanted = counts.messages) => ({
+  shown,
+  count: Math.min(counts.messages, wanted),
+});
 
 /**
  * Returns the queue positions of the jobs that a dry run has found, or undefined if the dry run has not listed all of them. An operation
@@ -105,16 +108,16 @@ export const Examples = ({ of, total }: { readonly of: readonly Omit<TakenJob, '
 const withoutCommand = (text: string): string => text.replace(STAYS.running, 'with a consumer');
 
 interface ResultProps {
-  readonly of: DryRun;
+  readonly of: Tried;
   readonly from: string;
   /** A description of the operation's filter, to show to the user. */
   readonly matching?: string | undefined;
 }
 
 /** Shows the result of a dry run: how many jobs the operation would affect, by state, and how many it would skip. */
-export function DryRunResult({ of: { operation, counts, jobs, isAll, problem }, from, matching }: ResultProps) {
+export function DryRunResult({ of: { operation, counts, jobs, isAll, look }, from, matching }: ResultProps) {
   const states = Object.entries(counts.states ?? {}).map(([state, number]) => `${count(number)} ${state}`);
-  const isCounting = !isAll && problem === undefined;
+  const isCounting = !isAll && look.problem === undefined;
   return (
     <>
       <dl class="source" aria-live="polite">
@@ -133,7 +136,6 @@ export function DryRunResult({ of: { operation, counts, jobs, isAll, problem }, 
         </dd>
         <Examples of={jobs} total={counts.messages} />
       </dl>
-      {problem !== undefined && <p class="problem">The dry run has failed: {problem}</p>}
       <Warnings of={[...(counts.warnings ?? []), ...leftTexts(operation, counts).map(withoutCommand)]} />
     </>
   );

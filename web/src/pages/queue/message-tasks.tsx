@@ -5,12 +5,12 @@ import type { PathTo } from '../../../../src/http-api/paths.ts';
 import type { Task } from '../../../../src/http-api/services.ts';
 import { at } from '../../lib/api.ts';
 import { count, plural } from '../../lib/format.ts';
-import { FormDialog } from '../../parts/dialog.tsx';
+import { BoundedDialog } from '../../parts/bounded.tsx';
 import { TextField, Tick } from '../../parts/fields.tsx';
 import { searchText } from '../../parts/searches.ts';
 import { reported, startTask } from '../../parts/tasks.tsx';
 import { HOW_MANY } from './actions.tsx';
-import { countOf, type DryRun, DryRunResult, positionsOf, useDryRun } from './dry-run.tsx';
+import { boundOf, type DryRun, DryRunResult, EVERYTHING, positionsOf, useDryRun } from './dry-run.tsx';
 import { useQueueNames } from './queue-names.ts';
 import { choiceOf, findsParts, useExpired, type Wanted, wholeMatches } from './wanted.ts';
 
@@ -35,8 +35,6 @@ const matchingText = ({ search, example }: Wanted): string | undefined => search
 
 const howMany = ({ chosen }: Wanted, { counts, isAll }: DryRun): string =>
   isAll ? count(counts.messages) : chosen === undefined ? 'all' : count(chosen.length);
-
-const mayTakeAny = ({ counts, isAll }: DryRun): boolean => counts.messages > 0 || !isAll;
 
 /**
  * Starts a bulk operation on the messages at `positions`, which come from the dry run. Without `positions`, the operation applies to the
@@ -65,10 +63,7 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
   const [isPatient, setPatient] = useState(true);
   const expired = useExpired(queue, wanted);
   const names = useQueueNames(vhost, to).filter(one => one !== name);
-  const isKnown = to === '' || names.includes(to);
-  const tried = useDryRun(queue, 'redrive', { ...choiceOf(wanted), to: isKnown && to !== '' ? to : undefined });
-  // For an unknown target, the dry run is that of the original queues, which may take fewer jobs. So the button names no number.
-  const dry = isKnown ? tried : { ...tried, isAll: false };
+  const dry = useDryRun(queue, 'redrive', { ...choiceOf(wanted), to: to === '' ? undefined : to });
   const { messages: found } = dry.counts;
   const given = (text: string): number | undefined => (text === '' ? undefined : Number(text));
   const isPart = number !== '' && !(dry.isAll && Number(number) >= found);
@@ -76,21 +71,22 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
     const path = at('queues/:vhost/:queue/redrive', vhost, name);
     await run({ wanted, onDone }, path, isPart ? undefined : positionsOf(dry), 'Sent back', {
       to: to === '' ? undefined : to,
-      count: countOf(dry, given(number)),
+      ...boundOf(dry, given(number)),
       rate: given(rate),
       without_expiration: expired === 'own' && isPatient,
     });
   };
   const isEverything = wanted.chosen === undefined && wanted.search === undefined && dry.isAll;
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Send back ${isPart ? plural(Number(number), wanted.noun ?? 'message') : wantedText(wanted, dry)}`}
       action={`Send ${isPart ? count(Number(number)) : `${isEverything ? 'all ' : ''}${howMany(wanted, dry)}`} back`}
-      isReady={mayTakeAny(dry)}
+      look={dry.look}
+      isReady={dry.counts.messages > 0}
       run={send}
       onClose={onClose}
     >
-      <DryRunResult of={tried} from={name} matching={matchingText(wanted)} />
+      <DryRunResult of={dry} from={name} matching={matchingText(wanted)} />
       <p>{wanted.noun ? 'Jobs' : 'Messages'} are restored as published; their retry count starts again.</p>
       {expired === 'own' && (
         <Tick label="Remove the expiration of expired messages" isOn={isPatient} onChange={setPatient} />
@@ -126,22 +122,25 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
           />
         </div>
       )}
-    </FormDialog>
+    </BoundedDialog>
   );
 }
 
 export function DeleteMessages({ queue, wanted: sought = {}, onClose, onDone }: TaskProps) {
   const { vhost, name } = queue;
+  const isAll = sought.chosen === undefined && Object.keys(sought.search ?? {}).length === 0;
   const wanted = wholeMatches(sought);
-  const dry = useDryRun(queue, 'delete', choiceOf(wanted));
+  const choice = isAll ? EVERYTHING : choiceOf(wanted);
+  const dry = useDryRun(queue, 'delete', choice);
   const path = at('warren/queues/:vhost/:queue/delete-messages', vhost, name);
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Delete ${wantedText(wanted, dry)}?`}
       action={`Delete ${howMany(wanted, dry)}`}
       isDangerous
-      isReady={dry.isAll && dry.counts.messages > 0}
-      run={() => run({ wanted, onDone }, path, positionsOf(dry), 'Deleted', { count: countOf(dry) })}
+      look={dry.look}
+      isReady={dry.counts.messages > 0}
+      run={() => run({ wanted, onDone }, path, positionsOf(dry), 'Deleted', { ...(isAll && choice), ...boundOf(dry) })}
       onClose={onClose}
     >
       <DryRunResult of={dry} from={name} matching={matchingText(wanted)} />
@@ -149,7 +148,7 @@ export function DeleteMessages({ queue, wanted: sought = {}, onClose, onDone }: 
         <p>A deletion takes only exact matches of an id, a name or a header. To delete other results, tick them.</p>
       )}
       <p>This cannot be undone.</p>
-    </FormDialog>
+    </BoundedDialog>
   );
 }
 
@@ -158,16 +157,17 @@ export function RetryMessages({ queue, wanted = {}, onClose, onDone }: TaskProps
   const dry = useDryRun(queue, 'retry', choiceOf(wanted));
   const path = at('warren/queues/:vhost/:queue/retry', vhost, name);
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Retry ${wantedText(wanted, dry)} now`}
       action={`Retry ${howMany(wanted, dry)} now`}
-      isReady={mayTakeAny(dry)}
-      run={() => run({ wanted, onDone }, path, positionsOf(dry), 'Retried', { count: countOf(dry) })}
+      look={dry.look}
+      isReady={dry.counts.messages > 0}
+      run={() => run({ wanted, onDone }, path, positionsOf(dry), 'Retried', boundOf(dry))}
       onClose={onClose}
     >
       <DryRunResult of={dry} from={name} matching={matchingText(wanted)} />
       <p>The delay ends now. The next attempt counts like any other.</p>
-    </FormDialog>
+    </BoundedDialog>
   );
 }
 

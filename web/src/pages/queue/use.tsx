@@ -1,87 +1,88 @@
-import { useEffect, useState } from 'preact/hooks';
+import type { NameInVhost } from '../../../../src/http-api/common.ts';
 import type { Usage } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
-import { complain } from '../../parts/notices.tsx';
+import { type Look, useLook } from '../../parts/bounded.tsx';
 import { DryRunResult, EVERYTHING, useDryRuns, withRunning } from './dry-run.tsx';
 
-interface QueueName {
+/** The maximum number of queues in one request. */
+const PART_QUEUES_MAX = 5_000;
+/** The maximum number of queues whose jobs are listed by state, because each needs requests of its own. */
+const DETAILED_MAX = 100;
+
+export type ClearingKind = 'purge' | 'delete';
+
+/** Queues of one virtual host, with their dry run. */
+interface Part {
   readonly vhost: string;
-  readonly name: string;
-}
-
-const NOTHING: Usage = {
-  messages: 0,
-  messages_ready: 0,
-  messages_resting: 0,
-  consumers: 0,
-  uncounted_queues: 0,
-  dead_letter_sources: [],
-  dead_letter_source_count: 0,
-};
-
-export const isInUse = (use: Usage): boolean =>
-  use.messages + use.consumers + use.uncounted_queues + use.dead_letter_source_count > 0;
-
-const together = (a: Usage, b: Usage): Usage => ({
-  messages: a.messages + b.messages,
-  messages_ready: a.messages_ready + b.messages_ready,
-  messages_resting: a.messages_resting + b.messages_resting,
-  consumers: a.consumers + b.consumers,
-  uncounted_queues: a.uncounted_queues + b.uncounted_queues,
-  dead_letter_sources: [...a.dead_letter_sources, ...b.dead_letter_sources],
-  dead_letter_source_count: a.dead_letter_source_count + b.dead_letter_source_count,
-});
-
-/** The messages and consumers of queues, and the queues that send dead letters to them. Undefined before the first answer. */
-export function useQueueUse(queues: readonly QueueName[]): Usage | undefined {
-  const [use, setUse] = useState<Usage | undefined>();
-  useEffect(() => {
-    const abort = new AbortController();
-    const usesIn = async (vhost: string): Promise<Usage> => {
-      const names = queues.filter(queue => queue.vhost === vhost).map(({ name }) => name);
-      return api('POST', at('warren/queue-use/:vhost', vhost), { queues: names }, abort.signal);
-    };
-    Promise.all([...new Set(queues.map(({ vhost }) => vhost))].map(usesIn))
-      .then(uses => setUse(uses.reduce(together)))
-      .catch(error => {
-        if (abort.signal.aborted) return;
-        complain(error);
-        setUse({ ...NOTHING, uncounted_queues: queues.length });
-      });
-    return () => abort.abort();
-  }, []);
-  return use;
-}
-
-/** The maximum number of queues in a dry run, because each needs requests of its own. */
-const DRY_QUEUES_MAX = 100;
-
-interface DryRunProps {
-  readonly queues: readonly QueueName[];
+  readonly queues: readonly string[];
+  readonly shown: string;
+  /** The queues that lose messages. */
+  readonly filled: readonly string[];
+  /** Undefined for a purge, which leaves consumers and the sources of dead letters alone. */
   readonly use: Usage | undefined;
-  readonly takesRunning: boolean;
 }
 
-/** The jobs that go when whole queues are purged or deleted. */
-export function DryRunOfQueues({ queues, use, takesRunning }: DryRunProps) {
-  const asked = queues.slice(0, DRY_QUEUES_MAX).map(({ vhost, name }) => ({ vhost, name, order: EVERYTHING }));
-  const dry = useDryRuns('delete', use?.messages ? asked : undefined);
-  // The action needs no dry run, which a stream or a queue that the user may not read refuses. `use` still has the number of messages.
-  if (!use?.messages || dry.problem !== undefined) return null;
-  const several = `${asked.length < queues.length ? 'the first ' : ''}${plural(asked.length, 'queue')}`;
+/** What a purge or a deletion of queues takes. */
+interface Cleared {
+  readonly kind: ClearingKind;
+  readonly messages: number;
+  readonly parts: readonly Part[];
+}
+
+const sumOf = ({ parts }: Cleared, field: 'consumers' | 'dead_letter_source_count'): number =>
+  parts.reduce((sum, { use }) => sum + (use?.[field] ?? 0), 0);
+
+export const isInUse = (cleared: Cleared): boolean =>
+  cleared.messages + sumOf(cleared, 'consumers') + sumOf(cleared, 'dead_letter_source_count') > 0;
+
+export const clearingPath = (kind: ClearingKind, vhost: string) =>
+  kind === 'purge' ? at('warren/purge-queues/:vhost', vhost) : at('warren/delete-queues/:vhost', vhost);
+
+export const useClearing = (kind: ClearingKind, all: readonly NameInVhost[]): Look<Cleared> =>
+  useLook(all, async signal => {
+    const parts: Part[] = [];
+    let messages = 0;
+    for (const [vhost, own] of Map.groupBy(all, queue => queue.vhost)) {
+      for (let first = 0; first < own.length; first += PART_QUEUES_MAX) {
+        const queues = own.slice(first, first + PART_QUEUES_MAX).map(({ name }) => name);
+        const [dry, use] = await Promise.all([
+          api('POST', `${clearingPath(kind, vhost)}/dry-run`, { queues }, signal),
+          kind === 'delete' ? api('POST', at('warren/queue-use/:vhost', vhost), { queues }, signal) : undefined,
+        ]);
+        messages += dry.messages;
+        const filled = dry.queues.filter(queue => queue.messages > 0).map(({ name }) => name);
+        parts.push({ vhost, queues, shown: dry.shown, filled, use });
+      }
+    }
+    return { kind, messages, parts };
+  });
+
+/** Lists the messages that the dry run has counted by their states. */
+function Details({ of: { kind, parts } }: { readonly of: Cleared }) {
+  const filled = parts.flatMap(({ vhost, shown, filled }) =>
+    filled.map(name => ({ vhost, name, order: { ...EVERYTHING, shown } })),
+  );
+  const asked = filled.slice(0, DETAILED_MAX);
+  const dry = useDryRuns('delete', asked);
+  // A stream or a queue that the user may not read has no details.
+  if (dry.look.problem !== undefined) return null;
+  const several = `${asked.length < filled.length ? 'the first ' : ''}${plural(asked.length, 'queue')}`;
   return (
-    <DryRunResult of={takesRunning ? withRunning(dry) : dry} from={queues.length > 1 ? several : asked[0]!.name} />
+    <DryRunResult of={kind === 'delete' ? withRunning(dry) : dry} from={asked.length > 1 ? several : asked[0]!.name} />
   );
 }
 
-export function QueueUse({ of: use }: { readonly of: Usage | undefined }) {
-  if (use === undefined) return <p class="waiting">Loading…</p>;
-  const { messages, consumers, uncounted_queues: uncounted, dead_letter_sources: sources } = use;
-  const more = use.dead_letter_source_count - sources.length;
+export function Clearing({ of: { answer, problem } }: { readonly of: Look<Cleared> }) {
+  if (answer === undefined) return problem === undefined ? <p class="waiting">Counting…</p> : null;
+  const { kind, messages, parts } = answer;
+  const consumers = sumOf(answer, 'consumers');
+  const sources = parts.flatMap(({ use }) => use?.dead_letter_sources ?? []);
+  const more = sumOf(answer, 'dead_letter_source_count') - sources.length;
   return (
     <>
-      {!isInUse(use) && <p>No messages, no consumers.</p>}
+      {!isInUse(answer) && <p>{kind === 'delete' ? 'No messages, no consumers.' : 'No messages.'}</p>}
+      {messages > 0 && <Details of={answer} />}
       {messages > 0 && <p class="warning">{plural(messages, 'message')} will be deleted.</p>}
       {consumers > 0 && <p class="warning">{plural(consumers, 'consumer')} will be cancelled.</p>}
       {sources.length > 0 && (
@@ -90,7 +91,6 @@ export function QueueUse({ of: use }: { readonly of: Usage | undefined }) {
           {more > 0 && ` and ${plural(more, 'more queue')}`}.
         </p>
       )}
-      {uncounted > 0 && <p class="warning">The messages of {plural(uncounted, 'queue')} could not be counted.</p>}
     </>
   );
 }

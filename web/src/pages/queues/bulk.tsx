@@ -4,16 +4,15 @@ import { api, at } from '../../lib/api.ts';
 import { count, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
 import { mayWritePolicies, useUser } from '../../lib/user.ts';
+import { BoundedDialog } from '../../parts/bounded.tsx';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
 import { reported, startTask } from '../../parts/tasks.tsx';
 import { patternOfNames } from '../policies/limit-link.tsx';
-import { DryRunOfQueues, QueueUse, useQueueUse } from '../queue/use.tsx';
+import { Clearing, type ClearingKind, clearingPath, useClearing } from '../queue/use.tsx';
 import type { QueueName, QueueSelection } from './selection.ts';
 
-/** The maximum number of queues in one task. */
-const TASK_QUEUES_MAX = 5_000;
 const NAMED_MAX = 8;
 /** For this many queues or more, the user must type their number to confirm. */
 const TYPED_FROM = 10;
@@ -22,18 +21,14 @@ const ACTIONS = {
   purge: {
     title: 'Purge',
     done: 'Purged',
-    text: 'All their messages are deleted, except unacknowledged ones. This cannot be undone.',
-    path: (vhost: string) => at('warren/purge-queues/:vhost', vhost),
+    text: 'Their messages are deleted, except unacknowledged ones and those that arrive from now on. This cannot be undone.',
   },
   delete: {
     title: 'Delete',
     done: 'Deleted',
-    text: 'The queues are deleted with all their messages and bindings. This cannot be undone.',
-    path: (vhost: string) => at('warren/delete-queues/:vhost', vhost),
+    text: 'The queues are deleted with their messages and bindings. A queue that grows from now on stays. This cannot be undone.',
   },
 } as const;
-
-type ActionName = keyof typeof ACTIONS;
 
 interface BulkProps {
   readonly selection: QueueSelection;
@@ -41,7 +36,7 @@ interface BulkProps {
 }
 
 export function BulkActions({ selection, onDone }: BulkProps) {
-  const [action, setAction] = useState<ActionName | 'rate' | undefined>();
+  const [action, setAction] = useState<ClearingKind | 'rate' | undefined>();
   return (
     <div class="bulk" role="toolbar" aria-label="Selected queues">
       <b>{plural(selection.size, 'queue')} selected</b>
@@ -149,62 +144,46 @@ function RateDialog({ queues, onDone, onClose }: RateProps) {
   );
 }
 
-/** A task is for queues of one virtual host. */
-function tasksFor(queues: readonly QueueName[]): readonly (readonly [vhost: string, names: readonly string[]])[] {
-  return [...new Set(queues.map(({ vhost }) => vhost))].flatMap(vhost => {
-    const names = queues.filter(queue => queue.vhost === vhost).map(({ name }) => name);
-    const count = Math.ceil(names.length / TASK_QUEUES_MAX);
-    return Array.from({ length: count }, (_, i) => {
-      const first = i * TASK_QUEUES_MAX;
-      return [vhost, names.slice(first, first + TASK_QUEUES_MAX)] as const;
-    });
-  });
-}
-
 function BulkDialog({
   action,
   selection,
   onDone,
   onClose,
-}: BulkProps & { readonly action: ActionName; readonly onClose: () => void }) {
-  const { title, text, done, path } = ACTIONS[action];
+}: BulkProps & { readonly action: ClearingKind; readonly onClose: () => void }) {
+  const { title, text, done } = ACTIONS[action];
   /** The queues at the time at which the dialog opened. */
   const [queues] = useState(selection.queues);
   const [typed, setTyped] = useState('');
-  const use = useQueueUse(queues);
+  const look = useClearing(action, queues);
   const number = String(queues.length);
   const isMany = queues.length >= TYPED_FROM;
-  const run = async (): Promise<void> => {
-    const tasks: Task[] = [];
-    for (const [vhost, names] of tasksFor(queues)) tasks.push(await startTask(path(vhost), { queues: names }));
-    selection.clear();
-    void Promise.all(tasks.map(task => reported(task, done, 'queue'))).then(onDone, complain);
-  };
   return (
-    <FormDialog
+    <BoundedDialog
       title={`${title} ${plural(queues.length, 'queue')}?`}
       action={`${title} ${plural(queues.length, 'queue')}`}
       isDangerous
-      isReady={use !== undefined && (!isMany || typed === number)}
-      run={run}
+      isReady={!isMany || typed === number}
+      look={look}
+      run={async ({ parts }, bound) => {
+        const tasks: Task[] = [];
+        for (const part of parts)
+          tasks.push(await startTask(clearingPath(action, part.vhost), { queues: part.queues, ...bound(part).field }));
+        selection.clear();
+        void Promise.all(tasks.map(task => reported(task, done, 'queue'))).then(onDone, complain);
+      }}
       onClose={onClose}
     >
       <p>{text}</p>
       <ul class="names">
         {queues.slice(0, NAMED_MAX).map(({ vhost, name }) => (
-          <li key={`${vhost} ${name}`}>{name}</li>
+          <li key={`${vhost} ${name}`}>
+            {name} {vhost !== '/' && <small>{vhost}</small>}
+          </li>
         ))}
         {queues.length > NAMED_MAX && <li class="more">and {count(queues.length - NAMED_MAX)} more</li>}
       </ul>
-      <DryRunOfQueues queues={queues} use={use} takesRunning={action === 'delete'} />
-      {action === 'delete' ? (
-        <QueueUse of={use} />
-      ) : (
-        use !== undefined && (
-          <p class="warning">{plural(use.messages_ready + use.messages_resting, 'message')} will be deleted.</p>
-        )
-      )}
+      <Clearing of={look} />
       {isMany && <TextField label={`Type ${number} to continue`} value={typed} onChange={setTyped} hasFocus />}
-    </FormDialog>
+    </BoundedDialog>
   );
 }

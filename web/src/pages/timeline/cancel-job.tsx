@@ -80,6 +80,7 @@ export function CancelDialog({ vhost, id, queue, state, onCancelled, onClose }: 
       onClose={onClose}
     >
       <DryRunResult of={withRunning(dry)} from={queue} matching={`the id ${id}`} />
+      {dry.look.problem !== undefined && <p class="problem">The dry run has failed: {dry.look.problem}</p>}
       <p>
         The {state} job of the queue <b>{queue}</b> is deleted with its retries and its dead letter. An attempt that a
         worker has now can still succeed.
