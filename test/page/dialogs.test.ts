@@ -267,6 +267,7 @@ it('closing a consumer names the messages and queues of its whole connection', a
   channel.sendToQueue('answers', Buffer.from('{}'));
   await channel.waitForConfirms();
   const page = await test.open('/queues/%2F/idle');
+  await page.setViewportSize({ width: 390, height: 664 });
   await press(page, 'Close worker');
   await shown(page, 'receives messages from idle, mails and texts.');
   await shown(page, '15 unacknowledged messages will be requeued.');
@@ -318,4 +319,34 @@ it('a new queue with retries and a taken name makes nothing', async () => {
   await press(page, 'Create');
   await page.getByText('Created unused.').waitFor();
   expect(await statusOf('queues/%2F/unused.failed')).toBe(200);
+});
+
+it('the deletion of an exchange names those whose alternate exchange it is', async () => {
+  await put('exchanges/%2F/rest', { type: 'fanout', durable: true });
+  await put('exchanges/%2F/shop', { type: 'direct', durable: true, arguments: { 'alternate-exchange': 'rest' } });
+  const page = await test.open('/exchanges/%2F/rest');
+  await press(page, 'Delete…');
+  await shown(page, 'It is the alternate exchange of shop');
+  await press(page, 'Cancel');
+});
+
+it('removes a binding with the key "."', async () => {
+  await publish('dotted', 0);
+  await test.asClient(channel => channel.bindQueue('dotted', 'amq.direct', '.'));
+  const page = await test.open('/queues/%2F/dotted');
+  await page.getByRole('button', { name: /^Unbind/ }).click();
+  await press(page, 'Unbind');
+  await page.getByText('Removed the binding').waitFor();
+  expect(await test.http.get('/api/bindings/%2F/e/amq.direct/q/dotted')).toEqual([]);
+});
+
+it('an error quotes a string without the brackets of Erlang', async () => {
+  const page = await test.open('/parameters');
+  await page.getByRole('button', { name: 'New…' }).first().click();
+  await page.getByLabel('Name').fill('wrong');
+  await page.getByLabel('Value').fill('{"uri": "amqp://", "max-hops": "abc"}');
+  await page.getByLabel('Component').fill('federation-upstream');
+  await press(page, 'Create');
+  await shown(page, /actually was "abc"/);
+  await press(page, 'Cancel');
 });

@@ -143,7 +143,8 @@ function refusal(path: string, status: number, text: string): ApiError {
   } catch {
     // The answer may come from a proxy, in another format.
   }
-  const reason = typeof answer.reason === 'string' ? answer.reason : '';
+  // Some errors quote strings as Erlang does, because RabbitMQ's tools compare them.
+  const reason = typeof answer.reason === 'string' ? answer.reason.replace(/<<(".*?")(?:\/utf8)?>>/gs, '$1') : '';
   // A user who is logged in but lacks a permission gets `not_authorised`.
   if (status === 401 && answer.error !== 'not_authorised' && path !== SESSION) {
     for (const heard of signedOut) heard();

@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
-import type { ExchangeRow } from '../../../src/http-api/topology.ts';
+import type { ExchangeRow, TopologyEdge } from '../../../src/http-api/topology.ts';
 import { useAccess } from '../lib/access.ts';
 import { api, at } from '../lib/api.ts';
-import { plural, rate, valueText } from '../lib/format.ts';
-import { usePolled } from '../lib/polled.ts';
+import { namesText, plural, rate, valueText } from '../lib/format.ts';
+import { useCurrent, usePolled } from '../lib/polled.ts';
 import { go, href } from '../lib/route.ts';
 import { rateOf } from '../lib/rows.ts';
 import { isAdministrator, useUser } from '../lib/user.ts';
@@ -148,6 +148,16 @@ function DeleteExchange({ vhost, name, onClose }: DeleteProps) {
   const place = at('exchanges/:vhost/:exchange', vhost, name);
   const { data: exchange } = usePolled(`${place}?columns=message_stats`);
   const { data: bindings } = usePolled(`${place}/bindings/source`);
+  const around = new URLSearchParams({ around: `exchange:${name}`, depth: '1' });
+  const { data: graph } = useCurrent(`${at('warren/topology/:vhost', vhost)}?${around}`);
+  const usersAs = (kind: TopologyEdge['kind']): string =>
+    namesText(
+      (graph?.nodes ?? [])
+        .filter(({ id }) =>
+          graph!.edges.some(edge => edge.kind === kind && edge.from === id && edge.to === `exchange:${name}`),
+        )
+        .map(node => node.name),
+    );
   const look = useLook(place, signal => api('GET', `warren/${place}/removal`, undefined, signal));
   return (
     <BoundedDialog
@@ -168,6 +178,14 @@ function DeleteExchange({ vhost, name, onClose }: DeleteProps) {
         {bindings === undefined ? '–' : plural(bindings.length, 'binding')}.
       </p>
       <p>Its bindings are deleted, too, and publishing to it will fail. Queues and their messages stay.</p>
+      {usersAs('alternate') !== '' && (
+        <p class="warning">
+          It is the alternate exchange of {usersAs('alternate')}, whose unroutable messages it takes.
+        </p>
+      )}
+      {usersAs('dead-letter') !== '' && (
+        <p class="warning">It is the dead-letter exchange of {usersAs('dead-letter')}.</p>
+      )}
       {Boolean(look.answer?.messages) && (
         <p class="warning">{plural(look.answer!.messages, 'delayed message')} will be deleted.</p>
       )}

@@ -32,6 +32,9 @@ const isFixed = ({ source }: BindingRow): boolean => source === '';
 const pathBetween = ({ vhost, source, destination, destination_type: type }: BindingRow): string =>
   at(`bindings/:vhost/e/:source/${type === 'queue' ? 'q' : 'e'}/:destination`, vhost, source, destination);
 
+/** A browser would read the key `.` as a part of the path. The node decodes a key twice, so it can be written with an escape. */
+const escapedKey = ({ properties_key: key }: BindingRow): string => key.replaceAll('.', '%2E');
+
 const bind = (row: BindingRow) =>
   api('POST', pathBetween(row), { routing_key: row.routing_key, arguments: row.arguments });
 
@@ -54,7 +57,7 @@ function Unbind({ row, onClose, onDone }: UnbindProps) {
     <Removal
       title={`Unbind ${destination} from ${source}?`}
       action="Unbind"
-      remove={() => api('DELETE', `${pathBetween(row)}${at('/:key', row.properties_key)}`)}
+      remove={() => api('DELETE', `${pathBetween(row)}${at('/:key', escapedKey(row))}`)}
       done={`Removed the binding from ${source} to ${destination}.`}
       restore={() => bind(row)}
       onClose={onClose}

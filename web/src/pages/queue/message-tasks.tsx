@@ -130,8 +130,8 @@ export function DeleteMessages({ queue, wanted: sought = {}, onClose, onDone }: 
   const { vhost, name } = queue;
   const isAll = sought.chosen === undefined && Object.keys(sought.search ?? {}).length === 0;
   const wanted = wholeMatches(sought);
-  const choice = isAll ? EVERYTHING : choiceOf(wanted);
-  const dry = useDryRun(queue, 'delete', choice);
+  const taken = isAll ? { ...wanted, search: EVERYTHING } : wanted;
+  const dry = useDryRun(queue, 'delete', choiceOf(taken));
   const path = at('warren/queues/:vhost/:queue/delete-messages', vhost, name);
   return (
     <BoundedDialog
@@ -140,7 +140,7 @@ export function DeleteMessages({ queue, wanted: sought = {}, onClose, onDone }: 
       isDangerous
       look={dry.look}
       isReady={dry.counts.messages > 0}
-      run={() => run({ wanted, onDone }, path, positionsOf(dry), 'Deleted', { ...(isAll && choice), ...boundOf(dry) })}
+      run={() => run({ wanted: taken, onDone }, path, positionsOf(dry), 'Deleted', boundOf(dry))}
       onClose={onClose}
     >
       <DryRunResult of={dry} from={name} matching={matchingText(wanted)} />
