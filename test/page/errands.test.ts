@@ -326,12 +326,14 @@ describe('policies', () => {
     await page.getByText('Maximum length: enter a number').waitFor();
     await page.keyboard.type('10');
     const preview = page.getByRole('region', { name: 'Effect' });
-    await preview.getByText('40 messages would be deleted now.').waitFor();
-    await preview.getByText('short.a · Maximum length: not set → 10 messages · 20 messages would be deleted').waitFor();
+    await page.getByText('2 queues would be full and refuse new messages.').waitFor();
+    await preview.getByText(/short\.a.* · Maximum length: not set → 10 messages/).waitFor();
     await page.getByRole('button', { name: 'Create' }).click();
     await page.getByText('The policy short-limit is set.').waitFor();
-    await eventually('the limit', async () => (await test.ready('short.a')) === 10);
-    expect(await test.ready('long')).toBe(30);
+    expect(await test.http.get('/api/warren/additive-policies/%2F/short-limit')).toMatchObject({
+      definition: { 'max-length': 10, overflow: 'reject-publish' },
+    });
+    expect(await test.ready('short.a')).toBe(30);
     expect(await clicksIn(page)).toBeLessThanOrEqual(CLICKS_MAX);
     await page.close();
   });
