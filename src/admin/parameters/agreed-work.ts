@@ -71,7 +71,9 @@ export abstract class AgreedWork {
     const before = this.find({ vhost, name });
     if (before?.value === parameter.value && this.isPausedByOperator({ vhost, name })) return DONE;
     const set = await this.#change(parameter);
-    const agreed = set.ok ? await (isPaused ? this.pause({ vhost, name }) : this.#agreeTo(parameter)) : set;
+    const agreed = set.ok
+      ? await this.#change(isPaused ? this.#consent.pausing(parameter) : this.consentTo(parameter))
+      : set;
     return agreed.ok ? this.replaced(before) : agreed;
   }
 
