@@ -36,7 +36,7 @@ const columnsFor = (
   },
   ...lagColumns(takers),
   { title: 'Unacked', width: 76, isNumber: true, value: ({ messages_unacknowledged: held }) => held },
-  { title: 'Oldest', width: 100, isNumber: true, cell: row => <HeldFor of={row} /> },
+  { title: 'Oldest', width: 100, from: 420, isNumber: true, cell: row => <HeldFor of={row} /> },
   {
     title: 'Prefetch',
     width: 72,
