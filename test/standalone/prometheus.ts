@@ -55,7 +55,6 @@ const BROKEN: Readonly<Record<string, string>> = {
   warren_stalled_work: '1',
   'warren_concerns{level="warning"}': '1',
   'warren_unroutable_messages_total{protocol="amqp091"}': '0+1',
-  'rabbitmq_global_messages_dead_lettered_delivery_limit_total{dead_letter_strategy="disabled"}': '0+1',
   warren_failed_jobs: '1',
 };
 
