@@ -185,7 +185,8 @@ describe('a shovel', () => {
       expect(await own()).toMatchObject([{ durable: true }]);
       await put(name, { ...value, 'src-exchange-key': 'b' });
       expect(await drain(to, name, 1)).toEqual(['kept']);
-      expect(await api.get('/api/exchanges/%2F/amq.direct/bindings/source')).toMatchObject([{ routing_key: 'b' }]);
+      const bindings = await api.get(`/api/bindings/%2F/e/amq.direct/q/${(await own())[0]!.name}`);
+      expect(bindings).toMatchObject([{ routing_key: 'b' }]);
       await http.ask('DELETE', `/api/parameters/shovel/%2F/${name}`);
       await eventually('the end of its queue', async () => (await own()).length === 0);
     },

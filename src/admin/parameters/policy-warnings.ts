@@ -7,7 +7,7 @@ import {
 } from '../../broker/policies/effective-settings.ts';
 import { jsonText } from '../../broker/policies/json-value.ts';
 import { OPERATOR_POLICY, POLICY, POLICY_KINDS } from '../../broker/policies/parameter-records.ts';
-import { ALTERNATE_EXCHANGE, isAmong, type Selection } from '../../broker/policies/policies.ts';
+import { ALTERNATE_EXCHANGE, asApplied, type Selection } from '../../broker/policies/policies.ts';
 import { FEDERATION_SETTING, POLICY_KEYS, settingName } from '../../broker/policies/policy-keys.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import type { FieldValue } from '../../message/field-table.ts';
@@ -242,10 +242,11 @@ const rivalOf = (matched: Matched, { component }: Selection) =>
 
 function withoutEffect({ kind, record, after: { matched } }: Effect, selection: Selection, after: Values): Note[] {
   const { component, policy } = selection;
-  const entries = Object.entries(policy.definition).filter(([key]) => isFor(kind, key));
+  const applied = asApplied(matched, selection);
+  const entries = Object.entries((applied ?? policy).definition).filter(([key]) => isFor(kind, key));
   if (entries.length === 0 || (kind === 'queue' && !selection.isForTypeOf(record))) return [];
   const origin = originOfNew(selection);
-  if (!isAmong(matched, selection)) {
+  if (applied === undefined) {
     const rival = `${POLICY_KINDS[component]} '${rivalOf(matched, selection)?.name}'`;
     const reason = `${rival} applies instead${component === POLICY ? ADD_INSTEAD : ''}`;
     return [{ topic: 'no-effect', text: ({ names }) => `${origin} has no effect on ${names}: ${reason}` }];

@@ -93,14 +93,17 @@ export function selectionOf(parameter: Parameter): Selection | undefined {
   };
 }
 
-/** Whether this policy is one of those that apply. */
-export function isAmong(
-  matched: Matched,
-  { component, policy }: { readonly component: PolicyComponent; readonly policy: Pick<Policy, 'name'> },
-): boolean {
-  if (component === ADDITIVE_POLICY) return matched.additive?.some(({ name }) => name === policy.name) === true;
-  return (component === POLICY ? matched.policy : matched.operatorPolicy)?.name === policy.name;
+type NamedPolicy = { readonly component: PolicyComponent; readonly policy: Pick<Policy, 'name'> };
+
+/** The policy with those of its keys that it gives to the object. Undefined: it is none of those that apply. */
+export function asApplied(matched: Matched, { component, policy }: NamedPolicy): Policy | undefined {
+  const ofKind =
+    component === ADDITIVE_POLICY ? matched.additive : [component === POLICY ? matched.policy : matched.operatorPolicy];
+  return ofKind?.find(one => one?.name === policy.name);
 }
+
+/** Whether this policy is one of those that apply. */
+export const isAmong = (matched: Matched, named: NamedPolicy): boolean => asApplied(matched, named) !== undefined;
 
 /** Finds the policies for each queue and exchange. The result always reflects the current parameters. */
 export class Policies {

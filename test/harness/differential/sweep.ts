@@ -64,6 +64,10 @@ export function* stories(): Generator<Program> {
     yield [queue(type, { 'x-max-length-bytes': I(10) }), padded, padded, count(), padded, count()];
     yield [queue(type), publish({ headers: { 'x-delivery-count': I(2) } }), get()];
   }
+  // Warren keeps a message at its delivery limit, but clients see it leave, as in RabbitMQ.
+  const failure = [get(), { ...REJECT, requeue: true }];
+  const limited = queue('quorum', { 'x-delivery-limit': I(1) });
+  yield [limited, ...three, ...failure, ...failure, count(), get(), count('q1~.failed')];
   yield [queue(''), ...three, { ...prefetch(1), global: true }, prefetch(5), consume()];
   const cancel = { op: 'basic.cancel', consumer: 'c1' };
   const replies = { ...consume({}, 'amq.rabbitmq.reply-to'), noAck: true };

@@ -40,6 +40,23 @@ it('names the data and the settings that a displaced policy takes with it', asyn
   expect(await told(change('deploys', { 'release-start': 5 }, ADDITIVE))).toEqual({ deletesData: false, warnings: [] });
 });
 
+it.each(['policy', 'additive_policy', 'operator_policy'] as const)(
+  'has no warning for NAME.failed if a %s limits its job queue',
+  async component => {
+    queue('jobs.failed');
+    local.gateway.parameters.apply({
+      kind: 'set-parameter',
+      vhost: '/',
+      component: 'job-settings',
+      name: 'jobs',
+      value: '{}',
+    });
+    const limits = { 'max-length': 10, 'message-ttl': 5, overflow: 'reject-publish' };
+    const { deletesData, warnings: all } = await told(change('p', limits, { component, pattern: '^jobs' }));
+    expect([deletesData, all.filter(text => text.includes('jobs.failed'))]).toEqual([false, []]);
+  },
+);
+
 it.each([
   [{ track: '7D' }, { track: '1h' }, "the job states of queue 'jobs' are deleted beyond their new limit"],
   [
