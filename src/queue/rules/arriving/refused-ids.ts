@@ -18,6 +18,8 @@ export function refuseIds(state: ShardState, { queue: id, forMs }: CommandOf<'re
   state.totalsOf(queue);
   queue.idsRefusedUntilMs = Math.ceil(state.timeMs + forMs);
   state.hash.mixWide(queue.idsRefusedUntilMs);
+  // Usually new ids make the old ones go.
+  state.pending.touch(queue);
 }
 
 export function refusesIds({ config, idWindow, idsRefusedUntilMs }: QueueState, nowMs: number): boolean {

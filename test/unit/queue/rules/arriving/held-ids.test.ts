@@ -6,7 +6,7 @@ import { type MessageFields, TRACKED_ID } from '../../../../../src/message/messa
 import { type Command, writeCommand } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
-import { ID_WINDOW_IDS_MAX, STEP_SHARES } from '../../../../../src/queue/commands/limits.ts';
+import { ID_WINDOW_IDS_MAX, IDS_PER_PAGE, STEP_SHARES } from '../../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../../src/queue/commands/queue-config.ts';
 import { checkInvariants } from '../../../../harness/queue/invariants.ts';
 import {
@@ -154,4 +154,16 @@ it('refuses only new ids while a replica has no room for them', () => {
   expect(passing.map(stores)).toEqual([true, true, true]);
   driver.waitedMs += 5_001;
   expect(stores(send('new'))).toBe(true);
+});
+
+it('frees the memory of old ids while it refuses new ones', () => {
+  const { driver } = queueOf();
+  const bytes = () => [...driver.machine.queueMemories()][0]!.ids;
+  driver.run(ALICE, ...Array.from({ length: IDS_PER_PAGE }, (_, i) => send(`job ${i}`)));
+  driver.waitedMs += HOUR.ms / 2;
+  driver.run(ALICE, send('last'));
+  const before = bytes();
+  driver.waitedMs += HOUR.ms / 2;
+  driver.lead(command({ kind: 'refuse-ids', queue: QUEUE, forMs: 5_000 }));
+  expect(bytes()).toBeLessThan(before / 2);
 });
