@@ -30,7 +30,7 @@ it('says what the memory holds, and names the largest queues to users who may se
 
 it.each([
   [120, []],
-  [200, ['node a has found 200 MiB of job states, results and history entries, but its budget is 117 MiB']],
+  [200, ['node a has found 200 MiB of job states, results, history entries and ids, but its budget is 117 MiB']],
 ])('says whether %i MiB of records are more than the node can hold', (mib, texts) => {
   const memory = { ...nodeMemoryOf([{ ...EMPTY, name: 'jobs', states: mib * MIB }]), recordBudget: 117 * MIB };
   const problems = [...memoryAlarmOf({ name: 'a', facts: { memory, memoryBytesMax: 300 * MIB } } as MemberState)];
