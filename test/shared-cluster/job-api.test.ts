@@ -230,14 +230,13 @@ describe.concurrent('a job', () => {
     expect(noticesOf(jobs.queue.name)).toEqual([]);
   });
 
-  it('with one attempt runs again when its worker has lost it', async ({ expect }) => {
+  it('with one attempt fails when a plain consumer returns it', async ({ expect }) => {
     const jobs = await warren.jobs('crashed', QUICK);
     const job = await jobs.publish(1, { attempts: 1 });
     const messages = jobs.queue.consume();
     (await messages.next()).value!.retry();
     await messages.stop();
-    jobs.work((_, { attempt, maxAttempts }) => [attempt, maxAttempts]);
-    expect(await job.result()).toEqual([2, 1]);
+    await expect.poll(() => job.status()).toMatchObject({ state: 'failed', attempts: 1 });
   });
 
   it('learns a limit that changes while its worker runs', async ({ expect }) => {
@@ -249,7 +248,7 @@ describe.concurrent('a job', () => {
   });
 
   it('waits for its own delays, which retry ends', async ({ expect }) => {
-    const jobs = await warren.jobs('own-delays', { attempts: 9, retryAfterMs: 1 });
+    const jobs = await warren.jobs('own-delays', { attempts: 9, retryAfterMs: 1, retryJitter: 0 });
     jobs.work(fail);
     await jobs.publish('later', { delayMs: HOUR_MS });
     const job = await jobs.publish(1, { retryAfterMs: 600_000, retryMultiplier: 3 });
@@ -261,15 +260,15 @@ describe.concurrent('a job', () => {
     }
   });
 
-  it('is not dead-lettered as the probe of an open circuit', async ({ expect }) => {
+  it('with one attempt is not repeated as the probe of an open circuit', async ({ expect }) => {
     const jobs = await warren.jobs('probed', { attempts: 9, retryAfterMs: HOUR_MS, circuitBreaker: 2 });
     const ends: string[] = [];
     jobs.work(fail, { onEnd: ({ outcome, data }) => void ends.push(`${data} ${outcome}`) });
     for (const data of ['a', 'b']) await jobs.publish(data);
     await expect.poll(() => jobs.counts()).toMatchObject({ delayed: 2 });
     await jobs.publish('probe', { attempts: 1 });
-    await expect.poll(() => ends).toContain('probe retried');
-    await expect.poll(() => jobs.counts()).toMatchObject({ delayed: 3, failed: 0 });
+    await expect.poll(() => ends).toContain('probe failed');
+    await expect.poll(() => jobs.counts()).toMatchObject({ delayed: 2, failed: 1 });
   });
 
   it('is no probe because it has the headers of one', async ({ expect }) => {
