@@ -1,4 +1,5 @@
 import { DELAY_MAX_MS } from './delay-header.ts';
+import { type FieldTable, quantityOf, textOf } from './field-table.ts';
 
 /** The attempts and delays that one job asks for in its headers. They take the place of those of its queue. */
 export interface OwnRetries {
@@ -37,6 +38,9 @@ export function readOwnRetries(valueOfHeader: (name: string) => unknown): OwnRet
     retryMultiplier: read('retryMultiplier', 1, OWN_NUMBER_MAX),
   };
 }
+
+export const ownRetriesOf = (headers: FieldTable | undefined): OwnRetries =>
+  readOwnRetries(name => quantityOf(headers?.get(name)) ?? textOf(headers?.get(name)));
 
 /** Whether the job must not run twice, as a payment. No circuit breaker excuses its failure. */
 export const isSingleAttempt = (own: OwnRetries | undefined): boolean => own?.attempts === 1;

@@ -93,6 +93,13 @@ describe.concurrent('the queue decides what follows a failure', () => {
     }
   });
 
+  it('lists the own attempts of a failed job that has no state', async ({ expect }) => {
+    const jobs = await warren.jobs('unnamed', { retryAfterMs: 1 });
+    jobs.work(() => Promise.reject(new Error('down')));
+    await jobs.queue.publish('1', { headers: { 'x-warren-attempts': 2 } });
+    await expect.poll(() => Array.fromAsync(jobs.list({ state: 'failed' }))).toMatchObject([{ attempts: 2 }]);
+  });
+
   it('runs the steps of workFailed again after a redrive, and keeps those of the job', async ({ expect }) => {
     const jobs = await warren.jobs('orders');
     const ran: string[] = [];

@@ -23,6 +23,7 @@ import { failed, succeeded } from '../../lib/result.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import { failureReasonIn, lastDeathReason } from '../../message/first-life.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
+import { ownRetriesOf } from '../../message/own-retries.ts';
 import { type BasicProperties, decodeProperties, trackedIdOf } from '../../message/properties.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
 import { countJobs, lengthOf } from './job-counts.ts';
@@ -230,8 +231,10 @@ export class JobOverview {
       return succeeded({ ...job, state, attempts, reason: row.failure?.reason || undefined });
     }
     const cause = lastDeathReason(properties.headers);
-    const { deliveryLimit = 0 } = this.#deps.gateway.settings.of(queue);
-    const least = cause === 'delivery_limit' ? deliveryLimit + 1 : Number(cause === 'rejected');
+    const { attempts: own } = ownRetriesOf(properties.headers);
+    const { deliveryLimit } = this.#deps.gateway.settings.of(queue);
+    const allowed = deliveryLimit === undefined ? (own ?? 1) : Math.min(deliveryLimit + 1, own ?? deliveryLimit + 1);
+    const least = cause === 'delivery_limit' ? allowed : Number(cause === 'rejected');
     const attempts = status !== undefined && status.state === cause ? status.attempts : least;
     return succeeded({ ...job, state: 'failed', attempts, reason: failureReasonIn(properties.headers) ?? cause });
   }

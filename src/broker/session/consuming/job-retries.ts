@@ -2,15 +2,14 @@ import type { ConsumerId } from '../../../lib/ids.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { deathsByClients, failedIn } from '../../../message/death-headers.ts';
 import { queueOfFailed } from '../../../message/failed-queue.ts';
-import { quantityOf, textOf } from '../../../message/field-table.ts';
 import { encodedName, mayHaveHeader } from '../../../message/header-scan.ts';
 import { decodeMessageBlock, propertiesStart } from '../../../message/message-block.ts';
 import {
   hasUsedOwnAttempts,
   isSingleAttempt,
   type OwnRetries,
+  ownRetriesOf,
   RETRY_HEADERS,
-  readOwnRetries,
 } from '../../../message/own-retries.ts';
 import { decodeProperties, PropertyFlag } from '../../../message/properties.ts';
 import { writeCommand } from '../../../queue/commands/command-table.ts';
@@ -45,7 +44,7 @@ export function ownRetriesIn(content: Uint8Array, queue: string): OwnRetries | u
   const headers = decodeProperties(properties)?.headers;
   const hasFailedElsewhere = deathsByClients(headers) > 0 && !failedIn(headers).includes(queue);
   if (hasFailedElsewhere || queueOfFailed(queue) !== undefined) return undefined;
-  const own = readOwnRetries(name => quantityOf(headers?.get(name)) ?? textOf(headers?.get(name)));
+  const own = ownRetriesOf(headers);
   return Object.values(own).some(value => value !== undefined) ? own : undefined;
 }
 
