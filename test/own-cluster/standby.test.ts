@@ -193,8 +193,8 @@ it('gets the publishes and acknowledgements that the only node accepts while it 
   channel.ack(done);
   channel.sendToQueue('mails', Buffer.from('late'));
   await channel.waitForConfirms();
-  await followed('warren-0', standby, own);
-  await Promise.all(own.nodes.map(({ name }) => own.stopNode(name)));
+  await own.stopNode('warren-0', 'SIGINT');
+  await own.stopNode(standby);
   const words = ['cluster', 'failover', '--config', join(own.directory, `${standby}.yaml`), '--accept-loss'];
   await promisify(execFile)(process.execPath, [PROGRAM, ...words]);
   own.startNode(standby);
@@ -204,5 +204,33 @@ it('gets the publishes and acknowledgements that the only node accepts while it 
   const next = async () => String((await eventually('a message', () => reader.get('mails'))).content);
   expect([await next(), await next()].sort()).toEqual(['late', 'running']);
   expect(await reader.get('mails')).toBe(false);
+  await other.close();
+});
+
+it('has every message that a node has confirmed while the two others stopped, one after the other', async () => {
+  const own = await ServerCluster.start({ nodes: 3, nodesMax: 4 });
+  onTestFinished(() => own.stop());
+  const standby = own.addNode('standby: true');
+  const channel = await (await connect(own.url('warren-2'))).on('error', () => {}).createConfirmChannel();
+  await channel.assertQueue('payments');
+  await followed('warren-2', standby, own);
+  let confirmed = 0;
+  const publish = (): boolean =>
+    channel.sendToQueue('payments', Buffer.from('payment'), {}, error => !error && ++confirmed && publish());
+  publish();
+  for (const name of ['warren-0', 'warren-1']) {
+    const before = confirmed;
+    await eventually('confirms', () => confirmed > before + 10);
+    await own.stopNode(name, 'SIGTERM');
+  }
+  await Promise.all(['warren-2', standby].map(name => own.stopNode(name)));
+  expect(readFileSync(own.logFile('warren-1'), 'utf8')).not.toContain('stops before the standby');
+
+  const words = ['cluster', 'failover', '--config', join(own.directory, `${standby}.yaml`), '--accept-loss'];
+  await promisify(execFile)(process.execPath, [PROGRAM, ...words]);
+  own.startNode(standby);
+  await own.serving(standby);
+  const other = await connect(own.url(standby));
+  expect((await (await other.createChannel()).checkQueue('payments')).messageCount).toBeGreaterThanOrEqual(confirmed);
   await other.close();
 });

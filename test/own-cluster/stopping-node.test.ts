@@ -286,37 +286,31 @@ describe('a node of three that stops', () => {
     await restart();
   });
 
-  it('keeps the workers that would declare a queue in its memory again, and lose it', async () => {
-    const [busy, other] = [await busyWorker('keeping'), await client(1)];
-    await other.fill('none', 0);
-    const idleWorker = async (queue: string, options: Options.AssertQueue, isConsumed = true) => {
-      const worker = await client(0);
-      await worker.consume('none');
-      await worker.channel.assertQueue(queue, { durable: false, ...options });
-      if (isConsumed) await worker.consume(queue, { noAck: true });
-      return worker;
-    };
-    const staying = [
-      await idleWorker('own', {}),
-      await idleWorker('declared', { autoDelete: true }, false),
-      await idleWorker('shared', { autoDelete: true }),
-    ];
-    await other.consume('shared', { noAck: true });
-    await other.channel.assertQueue('elsewhere', { durable: false });
-    const leaving = [
-      await idleWorker('alone', { autoDelete: true }),
-      await idleWorker('exclusive', { exclusive: true }),
-      await idleWorker('elsewhere', {}),
-    ];
+  const idleWorker = async () => {
+    const worker = await client(0);
+    await worker.fill('none', 0);
+    await worker.consume('none');
+    return worker;
+  };
+  /** A connection that is no worker declares a non-durable queue at this node. */
+  const declareAt = async (node: number, queue: string, options: Options.AssertQueue, consumers: number) => {
+    const owner = await client(node);
+    await owner.channel.assertQueue(queue, { durable: false, ...options });
+    for (let i = 0; i < consumers; i++) await owner.consume(queue, { noAck: true });
+    return owner;
+  };
+
+  it('keeps its workers while it has a queue in its memory that their programs would declare again, and lose', async () => {
+    const [busy, idle, other] = [await busyWorker('keeping'), await idleWorker(), await client(1)];
+    await declareAt(0, 'own', {}, 1);
     // A client that does not answer keeps the node alive after the others are disconnected.
     const silent = await RawStompClient.enter(cluster.ports[0]!.stomp);
     const node = stopping();
-    await Promise.all(leaving.map(({ closed }) => closed));
     await delay(QUIET_MS);
-    expect(staying.map(({ isOpen }) => isOpen)).toEqual([true, true, true]);
+    expect(idle.isOpen).toBe(true);
 
     busy.finish();
-    await staying[0]!.closed;
+    await idle.closed;
     await other.channel.assertQueue('own', { durable: false });
     const notices = await other.consume('own', { noAck: true });
     silent.drop();
@@ -324,6 +318,24 @@ describe('a node of three that stops', () => {
     await cluster.nodes[0]!.end();
     await other.publish('own');
     await eventually('the notice', () => notices.length === 1);
+    await restart();
+  });
+
+  it.each([0, 2])('keeps its workers for an auto-delete queue with %i consumers, and for no other', async consumers => {
+    const [busy, idle] = [await busyWorker(`keeping-${consumers}`), await idleWorker()];
+    const owner = await declareAt(0, 'shared', { autoDelete: true }, consumers);
+    await declareAt(0, 'alone', { autoDelete: true }, 1);
+    await declareAt(0, `exclusive-${consumers}`, { exclusive: true }, 0);
+    await declareAt(1, 'elsewhere', {}, 0);
+    const node = stopping();
+    await delay(QUIET_MS);
+    expect(idle.isOpen).toBe(true);
+
+    await owner.channel.deleteQueue('shared');
+    await idle.closed;
+    expect(node.isOver).toBe(false);
+    busy.finish();
+    await node.stopped;
     await restart();
   });
 

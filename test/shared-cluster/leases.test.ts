@@ -81,31 +81,34 @@ it.concurrent('renews the lease of a user who is at the limit of connections', a
   expect(await (await jobs.publish('long')).result()).toBe('short');
 });
 
-it.concurrent.for(['worker', 'client'] as const)(
-  'lets a job end if its %s is stopped after a limit of connections has ended the worker',
-  async (which, { expect, onTestFinished }) => {
-    const [user, all] = [`refused-${which}`, '.*'];
+it.concurrent.for(['the worker is stopped', 'the client is stopped', 'the limit is raised'] as const)(
+  'lets a job end if a limit of connections refuses the reconnect of its worker, and %s',
+  async (then, { expect, onTestFinished }) => {
+    const [user, all] = [then.replaceAll(' ', '-'), '.*'];
     await cluster.administration().putUser({ user, password: { clear: user }, tags: [] });
     await cluster.administration().setPermissions({ user, vhost: '/', configure: all, write: all, read: all });
+    const limit = (to: number) => runWarren(cluster, 'limits', 'set', 'user', user, `max-connections=${to}`);
     const proxy = await startCutProxy(cluster.ports[1]!.grpc);
-    const own = await connect(proxy.address, { user, password: user, onError() {} });
+    const refused = Promise.withResolvers<void>();
+    const onError = ({ message }: Error) => void (message.includes('connection limit') && refused.resolve());
+    const own = await connect(proxy.address, { user, password: user, onError });
     onTestFinished(() => own.close().then(proxy.close));
     const [jobs, ownJobs] = [await warren.jobs(user), await own.jobs(user)];
-    const work = async (_: unknown, job: Job): Promise<string> => {
-      await runWarren(cluster, 'limits', 'set', 'user', user, 'max-connections=0');
+    const work = async (data: unknown, job: Job): Promise<string> => {
+      if (data === 2) return 'next job';
+      await limit(0);
       proxy.cut();
       await stopping;
       await job.saveProgress(1);
       return 'first run';
     };
     const worker = ownJobs.work(work, { concurrency: 2 });
-    const stopping = worker.ended.catch(error => ({ error, stopped: (which === 'worker' ? worker : own).stop() }));
+    const act = { 'the worker is stopped': () => worker.stop(), 'the client is stopped': () => own.stop() };
+    const stopping = refused.promise.then(() => ({ done: then === 'the limit is raised' ? limit(9) : act[then]() }));
     const handle = await jobs.publish(1, { id: 'one' });
-    const { error, stopped } = (await stopping)!;
-    expect(error.message).toContain('connection limit');
-    await stopped;
-    expect(await handle.status()).toMatchObject({ state: 'done' });
+    await (await stopping).done;
     expect(await handle.result()).toBe('first run');
+    if (then === 'the limit is raised') expect(await (await jobs.publish(2)).result()).toBe('next job');
   },
 );
 

@@ -6,7 +6,7 @@
  * - Jobs with a gRPC lease survive their connection, so the node does not wait for them while other nodes can renew the lease.
  * - A job may wait for a reply, so its connection still gets the messages of the `ReplyQueues` of the node's clients. At the only node, all
  *   connections get them, because the consumer of the replies cannot go elsewhere.
- * - A worker stays connected if it would lose a non-durable queue by leaving early (see `LocalQueues`). A webhook stops by itself.
+ * - Workers stay connected if one could lose a non-durable queue by leaving early (`local-queues.ts`). A webhook stops by itself.
  * - Other connections stay until the end, because a job may publish through them.
  */
 
@@ -18,14 +18,20 @@ import type { Connection } from './connection.ts';
 /** The time for which a worker stays after its last job, because it may publish right after the acknowledgement. */
 export const AFTER_LAST_JOB_MS = 100;
 
+/** The time for which an answer of `mustStay` is used. */
+const STAY_CHECK_MS = 500;
+
 /** The workers of a node that stops. */
 export class LastJobs {
   readonly #connections: () => Iterable<Connection>;
   /** `jobs`: the most that the worker had. `idleSinceMs` is undefined while it has one. */
   readonly #workers = new WeakMap<Connection, { readonly jobs: number; readonly idleSinceMs: number | undefined }>();
+  readonly #mustStay: () => Promise<boolean>;
+  #stay: { readonly answer: Promise<boolean>; readonly untilMs: number } | undefined;
 
-  constructor(connections: () => Iterable<Connection>) {
+  constructor(connections: () => Iterable<Connection>, mustStay: () => Promise<boolean>) {
     this.#connections = connections;
+    this.#mustStay = mustStay;
   }
 
   /** Must be called regularly. Returns the workers with jobs, the most jobs first. With `mayClose`, the others are sent to other nodes. */
@@ -46,9 +52,15 @@ export class LastJobs {
         const own = connection.isInternal && { kind: 'webhook' as const };
         const queue = running.find(({ count }) => count > 0)!.queue.name;
         awaited.push({ connection: connectionName(row), clientName, user, queue, jobs, ended: most - jobs, ...own });
-      } else if (mayClose && nowMs >= idleSinceMs + AFTER_LAST_JOB_MS) void connection.sendAway();
+      } else if (mayClose && nowMs >= idleSinceMs + AFTER_LAST_JOB_MS) void this.#sendAway(connection, nowMs);
     }
     return awaited.sort((a, b) => b.jobs - a.jobs);
+  }
+
+  async #sendAway(worker: Connection, nowMs: number): Promise<void> {
+    if (this.#stay === undefined || nowMs >= this.#stay.untilMs)
+      this.#stay = { answer: this.#mustStay(), untilMs: nowMs + STAY_CHECK_MS };
+    if (!(await this.#stay.answer)) await worker.sendAway();
   }
 }
 

@@ -5,7 +5,7 @@ import { METHODS } from '../../grpc-wire/service-methods.ts';
 import { type Answer, at, type Method as HttpMethod, type Names, type Path } from '../../http-api/paths.ts';
 import { BACKGROUND, type Clock, DELAY_MAX_MS } from '../../lib/clock.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
-import { closed, isPassing, notSent, toWarrenError, WarrenError } from '../values/errors.ts';
+import { closed, isAtLimit, isPassing, notSent, toWarrenError, WarrenError } from '../values/errors.ts';
 import { jsonOf } from '../values/json.ts';
 import { type Connection, type Duplex, END_TIMEOUT_MS, type Input, type Output } from './connection.ts';
 import { afterRunning, detached } from './event-loop.ts';
@@ -75,6 +75,8 @@ export class Link {
   readonly #routes: readonly Routes[];
   #next: number;
   #hurriesUntilMs = 0;
+  /** Whether a call or a connection has been cut off. The node may still count it against a limit of connections. */
+  #wasCutOff = false;
   #state: ConnectionState = 'reconnecting';
   #connection: Connection | undefined;
   /** The current connection, and earlier ones that may still have calls. */
@@ -169,6 +171,11 @@ export class Link {
       this.#lost(connection);
       return true;
     }
+    if (this.#wasCutOff && isAtLimit(error)) {
+      this.#reportOnce(connection.route.address, toWarrenError(error));
+      return true;
+    }
+    this.#wasCutOff ||= isPassing(error);
     // With ABORTED, the node has ended only this call.
     if (isPassing(error) && error.code !== status.ABORTED) this.#lost(connection, toWarrenError(error).message);
     return isPassing(error);
@@ -274,8 +281,13 @@ export class Link {
 
   #report(address: string, { code, message }: WarrenError): void {
     if (this.isClosed) return;
+    this.#enter('reconnecting', new WarrenError(code, `${address}: ${message}`));
+    this.#reportOnce(address, { code, message });
+  }
+
+  /** Passes the failure to `onError`, unless it is the same as a moment ago. */
+  #reportOnce(address: string, { code, message }: Pick<WarrenError, 'code' | 'message'>): void {
     const reason = new WarrenError(code, `${address}: ${message}`);
-    this.#enter('reconnecting', reason);
     const last = this.#failures.get(address);
     const atMs = this.#clock.monotonicMs();
     if (last?.text === reason.message && atMs - last.atMs < REPORT_EVERY_MS) return;
@@ -286,6 +298,7 @@ export class Link {
   #lost(connection: Connection, reason?: string): void {
     if (connection.isRetired) return;
     connection.retire();
+    this.#wasCutOff = true;
     const blocked = connection.blocks.warning();
     if (blocked !== undefined) this.notices.error(new WarrenError('WARNING', blocked));
     if (reason !== undefined) this.#report(connection.route.address, new WarrenError('UNAVAILABLE', reason));

@@ -121,6 +121,14 @@ export class RecoveryPointMaker {
     return this.#states.get(standby);
   }
 
+  /** Begins a recovery point as soon as possible, and returns its number. Undefined unless this node leads group 0. */
+  async hurry(): Promise<number | undefined> {
+    const { driver } = this.#deps.replicas().metadata;
+    const number = driver.raft.term * RECOVERY_POINTS_PER_TERM + this.#count + 1;
+    this.#beganMs = Number.NEGATIVE_INFINITY;
+    return driver.isServing && (await driver.stillLeads()) ? number : undefined;
+  }
+
   tick(nowMs: number): void {
     const { replicas, peers, wallMs } = this.#deps;
     const { isServing } = replicas().metadata.driver;

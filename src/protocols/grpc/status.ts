@@ -81,7 +81,7 @@ export function fromBrokerError(error: BrokerError): CallError {
     case 'login-refused':
       return callError(status.UNAUTHENTICATED, 'ACCESS_REFUSED', error.isProven ? text : 'wrong user or password');
     case 'access-refused':
-      return callError(status.PERMISSION_DENIED, 'ACCESS_REFUSED', text);
+      return callError(status.PERMISSION_DENIED, 'ACCESS_REFUSED', text, error.isTransient && { limit: 'reached' });
     case 'no-vhost':
       return callError(status.NOT_FOUND, 'NO_VHOST', text, { vhost: error.vhost });
     case 'no-user':

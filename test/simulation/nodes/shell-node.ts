@@ -180,7 +180,8 @@ export class ShellNode {
   /** As in `node.ts`: why publishes on this node have to wait. */
   hold(): HoldReason | undefined {
     if (!this.cluster?.nodeSession?.mayRoute()) return { kind: 'no-routing-lease' };
-    if (this.cluster.standbys.clients.areHeld) return { kind: 'alarm', text: 'a switchover is in progress' };
+    const { hold } = this.cluster.standbys;
+    if (hold !== undefined) return { kind: 'alarm', text: hold };
     return this.cluster.nodesShortOfSpace().length > 0 ? { kind: 'alarm', text: 'low on disk' } : undefined;
   }
 

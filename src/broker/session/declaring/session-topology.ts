@@ -57,8 +57,6 @@ export interface SessionTopologyDependencies {
   readonly generateQueueName: () => string;
   /** Called when the connection may have declared exclusive queues, which end with it. */
   readonly exclusiveDeclared: () => void;
-  /** Called for each queue that the client declares, also if it exists already. */
-  readonly queueDeclared?: (queue: QueueRecord) => void;
 }
 
 const NODE_IS_SILENT: BrokerError = {
@@ -123,7 +121,6 @@ export class SessionTopology {
     const declared = await this.declare({ ...request, name }, serverNamed);
     if (!declared.ok) return declared;
     const { queue, created } = declared.value;
-    this.#deps.queueDeclared?.(queue);
     // The home of a queue that can expire must know it, because the time without use begins now.
     if (created && !this.#deps.gateway.settings.endsUnused(queue))
       return { ok: true, value: { name: queue.name, messageCount: 0, consumerCount: 0 } };
