@@ -25,7 +25,7 @@ export type WorkQueue = NameInVhost &
     readonly state: string;
     /** The number of the queue's consumers. */
     readonly workers?: number;
-    /** When the oldest waiting or running job arrived, in milliseconds since 1970, accurate to a few percent of its age. */
+    /** When the oldest waiting or running job became due, in milliseconds since 1970, accurate to a few percent of its age. */
     readonly waiting_since?: number;
     /**
      * A sort key that puts the queues that need attention first: 0 if jobs have failed or wait for a retry, or the queue is down; 1 if a

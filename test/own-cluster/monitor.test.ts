@@ -60,6 +60,7 @@ describe('metrics', () => {
     expect(values.get(`rabbitmq_global_messages_confirmed_total${labels}`)).toBe(6);
     expect(await sum('rabbitmq_queue_messages_ready')).toBe(4);
     expect(await sum('warren_backlog_messages')).toBe(4);
+    expect(await sum('warren_oldest_job_age_seconds')).toBeGreaterThan(0);
     expect(await sum('rabbitmq_queues')).toBe(2);
     expect(await sum('rabbitmq_connections')).toBe(1);
     // Counters exist before the first event.

@@ -52,6 +52,7 @@ const BROKEN: Readonly<Record<string, string>> = {
   warren_journal_sync_seconds_count: '0+60',
   warren_event_loop_delay_seconds: '1',
   warren_backlog_messages: '200000+1',
+  warren_oldest_job_age_seconds: '7200',
   warren_stalled_work: '1',
   'warren_concerns{level="warning"}': '1',
   'warren_unroutable_messages_total{protocol="amqp091"}': '0+1',

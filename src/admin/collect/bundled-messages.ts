@@ -40,10 +40,10 @@ export async function streamOffsets(
   stream: QueueId,
   timesMs: readonly number[],
 ): Promise<StreamOffsets> {
-  const places = shard.machine.browser.streamPlaces(stream, timesMs);
-  if (places === undefined) return { first: 0, end: 0, since: timesMs.map(() => 0) };
+  const offsets = shard.machine.browser.streamOffsets(stream, timesMs);
+  if (offsets === undefined) return { first: 0, end: 0, since: timesMs.map(() => 0) };
   const since: number[] = [];
-  for (const [i, offset] of places.since.entries())
+  for (const [i, offset] of offsets.since.entries())
     since.push((await readBundle(shard, stream, offset))?.firstSince(offset, timesMs[i]!) ?? offset);
-  return { ...places, since };
+  return { ...offsets, since };
 }

@@ -81,6 +81,20 @@ export class WorkQueues {
     return found;
   }
 
+  /** Returns the greatest age among the work queues in `waitingSince`, which has a time for each queue or partition; 0 if there is none. */
+  async oldestJobAgeMs(waitingSince: Iterable<readonly [QueueId, sinceMs: number]>): Promise<number> {
+    const { gateway, clock } = this.#deps;
+    const times = new Map<QueueRecord, number>();
+    for (const [id, sinceMs] of waitingSince) {
+      const partition = gateway.topology.queueById(id);
+      const queue = partition && gateway.topology.queue(partition.vhost, partition.name);
+      if (queue !== undefined) times.set(queue, Math.min(sinceMs, times.get(queue) ?? sinceMs));
+    }
+    const queues = times.size === 0 ? [] : await this.among([...times.keys()]);
+    const nowMs = clock.wallMs();
+    return queues.reduce((ageMs, queue) => Math.max(ageMs, Math.round(nowMs - times.get(queue)!)), 0);
+  }
+
   /** Counts the jobs of these queues. Returns a function that builds the list row for one of the queues. */
   async rows(queues: readonly QueueRecord[]): Promise<(queue: QueueRecord) => WorkQueue> {
     const { gateway, clock, queueRows } = this.#deps;

@@ -4,7 +4,7 @@ import type { HistoryNumbers, QueueNumbers as OwnNumbers, QueueTotals } from '..
 export interface QueueNumber {
   /** One sentence, for the documents, the metrics and the web UI. */
   readonly meaning: string;
-  /** The default is messages. Times are milliseconds since 1970. `duration`: milliseconds, in metrics seconds. `share`: from 0 to 1. */
+  /** The default is messages. `time` (since 1970) and `duration`: milliseconds, in metrics seconds. `share`: from 0 to 1. */
   readonly unit?: 'bytes' | 'time' | 'duration' | 'consumers' | 'groups' | 'share';
   /** Field of a queue in the HTTP API, or `OBJECT.FIELD`. */
   readonly json: keyof OwnNumbers | `history.${keyof HistoryNumbers}` | `message_stats.${keyof QueueTotals}`;
@@ -158,9 +158,11 @@ export const QUEUE_NUMBERS: Readonly<Record<keyof QueueNumbers, QueueNumber>> = 
     isShown: 'some',
   },
   waitingSinceMs: {
-    meaning: 'When the oldest ready or unacknowledged message arrived; exact to a few percent of its age.',
+    meaning:
+      'When the oldest ready or unacknowledged message became due: its arrival, or the end of its last delay. Exact to a few percent of its age.',
     unit: 'time',
     json: 'waiting_since',
+    metric: { name: 'queue_waiting_since_timestamp_seconds', families: OTHERS },
     column: 'waitingSince',
   },
   idleSinceMs: {

@@ -14,6 +14,7 @@ import {
   linkMetrics,
   type MetricsEndpoint,
   nodeMetrics,
+  oldestJobMetrics,
   outboxMetrics,
   peerMetrics,
   problemMetrics,
@@ -169,6 +170,7 @@ export class MonitorServer {
     yield zoneMetrics(state, this.#deps.serverInfo.nodeName);
     yield standbyMetrics(state);
     yield sharedLimitMetrics(await management.sharedLimits.list());
+    yield oldestJobMetrics(await management.workQueues.oldestJobAgeMs(management.lists.ledWaitingQueues()));
     yield failedJobMetrics(await management.concerns.failedJobs());
     yield problemMetrics(await management.concerns.all(state));
   }

@@ -205,6 +205,13 @@ export const failedJobMetrics = (jobs: readonly Pick<FailedJobs, 'count' | 'unre
     jobs.reduce((sum, { count, unread }) => sum + count + unread, 0),
   );
 
+export const oldestJobMetrics = (ageMs: number): string =>
+  one(
+    'warren_oldest_job_age_seconds',
+    'Time since the oldest job became due, in the queues that this node leads and in which jobs wait; without dead-letter queues',
+    ageMs / 1_000,
+  );
+
 /** The shards led by this node that the loss of a zone would stop. */
 export function zoneMetrics({ zoneLosses, shards }: ClusterState, node: string): string {
   const family = new Family('warren_shard_stops_with_zone', 'Shards without a majority if all nodes of the zone fail');

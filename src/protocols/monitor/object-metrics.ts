@@ -29,7 +29,7 @@ const QUEUES: readonly QueueMetric[] = [
   },
   ...QUEUE_NUMBER_NAMES.flatMap((name): readonly QueueMetric[] => {
     const { metric, meaning, unit } = QUEUE_NUMBERS[name];
-    const divisor = unit === 'duration' ? 1_000 : 1;
+    const divisor = unit === 'duration' || unit === 'time' ? 1_000 : 1;
     // The totals of an unused queue are 0.
     const least = metric?.name.endsWith('_total') ? 0 : undefined;
     const shown = (number: number | undefined) => (number === undefined ? least : number / divisor);

@@ -112,6 +112,8 @@ export class ChunkStorage {
   cancelled: Uint8Array | undefined = undefined;
   /** Shard time after which newer messages with the same id do not delay this one any longer; 0: none. Absent while there is none. */
   delayEnds: Float64Array | undefined = undefined;
+  /** Shard time at which the last delay of the message has ended; 0: none has. Absent while there is none, and before version 78. */
+  dueSince: Float64Array | undefined = undefined;
   /** The group that a deferred message joins when it is due, `NO_GROUP` or `WAS_DEFERRED`; 0: it never was. Absent while there is none. */
   deferrals: Float64Array | undefined = undefined;
   /** The number of a retry that a worker has published; 0: the message counts as a first attempt. Absent while there is none. */
@@ -168,6 +170,7 @@ export class ChunkStorage {
     this.keyedIds = original.keyedIds?.slice();
     this.cancelled = original.cancelled?.slice();
     this.delayEnds = original.delayEnds?.slice();
+    this.dueSince = original.dueSince?.slice();
     this.retries = original.retries?.slice();
     this.copies = original.copies?.slice();
     this.ownRetries = original.ownRetries?.slice();
@@ -206,6 +209,7 @@ export class ChunkStorage {
     if (this.pardons !== undefined) this.pardons[slot] = 0;
     if (this.marks !== undefined) this.marks[slot] = 0;
     if (this.needs !== undefined) this.needs[slot] = '';
+    if (this.dueSince !== undefined) this.dueSince[slot] = 0;
     if (this.deferrals !== undefined) this.deferrals[slot] = 0;
     if (this.retries !== undefined) this.retries[slot] = 0;
     if (this.copies !== undefined) this.copies[slot] = 0;
@@ -231,6 +235,7 @@ export class ChunkStorage {
     if (other.keyedIds !== undefined) this.keyedIdColumn().set(other.keyedIds);
     if (other.cancelled !== undefined) this.cancelledColumn().set(other.cancelled);
     if (other.delayEnds !== undefined) this.delayEndColumn().set(other.delayEnds);
+    if (other.dueSince !== undefined) this.dueSinceColumn().set(other.dueSince);
     if (other.deferrals !== undefined) this.deferralColumn().set(other.deferrals);
     if (other.retries !== undefined) this.retryColumn().set(other.retries);
     if (other.copies !== undefined) this.copyColumn().set(other.copies);
@@ -264,6 +269,7 @@ export class ChunkStorage {
       this.keyedIdColumn().set(other.keyedIds.subarray(from * UUID_WORDS, (from + 1) * UUID_WORDS), to * UUID_WORDS);
     if (other.cancelled !== undefined) this.cancelledColumn()[to] = other.cancelled[from]!;
     if (other.delayEnds !== undefined) this.delayEndColumn()[to] = other.delayEnds[from]!;
+    if (other.dueSince !== undefined) this.dueSinceColumn()[to] = other.dueSince[from]!;
     if (other.deferrals !== undefined) this.deferralColumn()[to] = other.deferrals[from]!;
     if (other.retries !== undefined) this.retryColumn()[to] = other.retries[from]!;
     if (other.copies !== undefined) this.copyColumn()[to] = other.copies[from]!;
@@ -422,6 +428,11 @@ export class ChunkStorage {
   delayEndColumn(): Float64Array {
     this.delayEnds ??= new Float64Array(this.capacity);
     return this.delayEnds;
+  }
+
+  dueSinceColumn(): Float64Array {
+    this.dueSince ??= new Float64Array(this.capacity);
+    return this.dueSince;
   }
 
   deferralColumn(): Float64Array {
@@ -598,6 +609,7 @@ export class ChunkPool {
     storage.keyedIds = undefined;
     storage.cancelled = undefined;
     storage.delayEnds = undefined;
+    storage.dueSince = undefined;
     storage.deferrals = undefined;
     storage.retries = undefined;
     storage.copies = undefined;

@@ -71,6 +71,9 @@ const COPYING = 0x2000;
 /** Added to the generation on a chunk's page: each reference is followed by its own attempts and delays. */
 const OWN_RETRIES = 0x8000_0000;
 
+/** The lowest flag in the generation on a chunk's page: each reference is followed by its value in `dueSince`. */
+const DUE_SINCE = 0x4000_0000;
+
 /** `shares` of a reference to a large message. Its `positions` contain the id in `LargeMessages`. */
 export const LARGE = 0;
 
@@ -214,7 +217,8 @@ export class ReferenceChunk extends StatePage {
     out.u48(this.number);
     const storage = this.storage;
     const hasOwnRetries = storage?.ownRetries !== undefined && this.#hasOwnRetries(storage);
-    out.u32(this.generation + (hasOwnRetries ? OWN_RETRIES : 0));
+    const hasDueSince = storage?.dueSince !== undefined && this.#hasSome(storage, storage.dueSince, 0);
+    out.u32(this.generation + (hasOwnRetries ? OWN_RETRIES : 0) + (hasDueSince ? DUE_SINCE : 0));
     const isDeferring = storage?.deferrals !== undefined && this.#hasSome(storage, storage.deferrals, 0);
     const isRetrying = storage?.retries !== undefined && this.#hasSome(storage, storage.retries, 0);
     const hasCopies = storage?.copies !== undefined && this.#hasSome(storage, storage.copies, 0);
@@ -269,6 +273,7 @@ export class ReferenceChunk extends StatePage {
       out.u16(storage.counts[i]!);
       out.u16(storage.shares[i]!);
       if (hasUncounted) out.u32(storage.uncounted![i]!);
+      if (hasDueSince) out.f64(storage.dueSince![i]!);
       if (isDeferring) out.f64(storage.deferrals![i]!);
       if (isRetrying) out.u16(storage.retries![i]!);
       if (hasCopies) out.f64(storage.copies![i]!);
@@ -295,7 +300,7 @@ export class ReferenceChunk extends StatePage {
     const passed = from.u16();
     const flagged = from.u16();
     const priority = (flagged & PRIORITIZED) === 0 ? 0 : from.u8();
-    const chunk = new ReferenceChunk(queue, number, generation % OWN_RETRIES, priority);
+    const chunk = new ReferenceChunk(queue, number, generation % DUE_SINCE, priority);
     chunk.origin += passed & ~(DEFERRING | RETRYING | COPYING);
     chunk.count = flagged & ~(UNCOUNTED | PRIORITIZED | NEEDING);
     const isNeeding = (flagged & NEEDING) !== 0;
@@ -329,6 +334,7 @@ export class ReferenceChunk extends StatePage {
       storage.counts[i] = from.u16();
       storage.shares[i] = from.u16();
       if (hasUncounted) storage.uncountedColumn()[i] = from.u32();
+      if ((generation & DUE_SINCE) !== 0) storage.dueSinceColumn()[i] = from.f64();
       if ((passed & DEFERRING) !== 0) storage.deferralColumn()[i] = from.f64();
       if ((passed & RETRYING) !== 0) storage.retryColumn()[i] = from.u16();
       if ((passed & COPYING) !== 0) storage.copyColumn()[i] = from.f64();

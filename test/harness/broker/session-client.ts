@@ -62,7 +62,7 @@ export function begin(
       loginRefused: () => {},
       displaceElsewhere: async () => {},
       giveBackElsewhere: async () => limits.isNodeSilent !== true,
-      streamOffsets: async ({ id }) => gateway.machine('shard').browser.streamPlaces(id, []),
+      streamOffsets: async ({ id }) => gateway.machine('shard').browser.streamOffsets(id, []),
       wallMs: () => clock.wallMs(),
       tracer: gateway.tracer,
       monotonicMs: () => clock.monotonicMs(),

@@ -1,8 +1,9 @@
 import { assert } from '../../../lib/assert.ts';
 import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import { SUSPECT_CRASHES } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
-import { ReferenceState } from '../../pages/chunk-storage.ts';
+import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
 import { Deadline } from '../../state/deadlines.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
@@ -76,6 +77,11 @@ function expireIfDue(state: ShardState, queue: QueueState, position: number, exp
   return true;
 }
 
+/** Records when the delay of a message has ended, because its age counts from then. The message must still be delayed. */
+function recordDueTime({ version, timeMs }: ShardState, storage: ChunkStorage, slot: number): void {
+  if (version >= VERSIONS.v2_0_0) storage.dueSinceColumn()[slot] = Math.min(storage.dueMs(slot), timeMs);
+}
+
 /** Makes the message at `position` ready, whatever it waits for. A suspect is no longer one until its next crash. */
 export function wake(state: ShardState, queue: QueueState, position: number): void {
   const { messages } = queue;
@@ -88,6 +94,7 @@ export function wake(state: ShardState, queue: QueueState, position: number): vo
   const wasDelayed = storage.states[slot] === ReferenceState.delayed;
   if (wasSuspect) storage.setCrashes(slot, SUSPECT_CRASHES - 1);
   if (wasDelayed) {
+    recordDueTime(state, storage, slot);
     state.counters.resting--;
     state.counters.ready++;
   }
@@ -156,6 +163,7 @@ function waitsOn(state: ShardState, queue: QueueState): boolean {
   state.tracker.touch(queue);
   state.tracker.touch(chunk);
   messages.dueOrder!.pop();
+  recordDueTime(state, storage!, slot);
   messages.leaveAside(chunk, slot);
   if (isSuspect) failureRulesOf(state).isolate(state, queue, chunk, slot);
   else waitBehindGroup(state, queue, chunk, slot);

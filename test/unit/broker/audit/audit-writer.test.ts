@@ -26,7 +26,7 @@ const begin = (keepMs = 1_000_000, revision = 1) =>
     clock,
   });
 const note = (object: string) => trail.actor('ada')!.did({ event: 'queue.created', vhost: '/', object });
-const stored = (): number | undefined => gateway.machine('shard').browser.streamPlaces(AUDIT_STREAM, [])?.end;
+const stored = (): number | undefined => gateway.machine('shard').browser.streamOffsets(AUDIT_STREAM, [])?.end;
 
 it('stores events of before its time, and those that come', async () => {
   note('early');

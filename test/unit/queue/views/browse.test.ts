@@ -79,13 +79,13 @@ describe('a time in a stream', () => {
       return driver.machine.timeMs;
     });
     const [, second, last] = timesMs as [number, number, number];
-    const places = (): unknown => driver.machine.browser.streamPlaces(QUEUE, [0, second, second + 1, last + 1]);
-    expect(places()).toEqual({ first: 0, end: 3, since: [0, 1, 2, 3] });
+    const offsets = (): unknown => driver.machine.browser.streamOffsets(QUEUE, [0, second, second + 1, last + 1]);
+    expect(offsets()).toEqual({ first: 0, end: 3, since: [0, 1, 2, 3] });
     driver.run(ALICE, declare(QUEUE, { stream: { maxBytes: 1 }, revision: 1 }));
-    expect(places()).toEqual({ first: 2, end: 3, since: [2, 2, 2, 3] });
+    expect(offsets()).toEqual({ first: 2, end: 3, since: [2, 2, 2, 3] });
   });
 
   it('is none in other queues', () => {
-    expect(queueWith({}, enqueue('a')).machine.browser.streamPlaces(QUEUE, [0])).toBeUndefined();
+    expect(queueWith({}, enqueue('a')).machine.browser.streamOffsets(QUEUE, [0])).toBeUndefined();
   });
 });
