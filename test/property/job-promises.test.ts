@@ -24,9 +24,14 @@ it.each([1028, 139378560, 146200640])(
   },
 );
 
-it.each(seeds(1))('those about keys hold beside retries, redrives and failovers, with seed %d', async seed => {
-  expect(await runKeyedJobs(seed, 200)).toMatchObject({ violation: undefined });
-});
+it.each(seeds(1).flatMap(seed => [false, true].map(isUpgraded => ({ seed, isUpgraded }))))(
+  'those about keys and ids hold beside schedules, replays, redrives and failovers: %j',
+  async ({ seed, isUpgraded }) => {
+    const { violation, ownIds, sharedIds, runs, replayed, results } = await runKeyedJobs(seed, 200, isUpgraded);
+    expect([violation, sharedIds > 0]).toEqual([undefined, isUpgraded]);
+    expect(Math.min(runs, replayed, isUpgraded ? 1 : Math.min(ownIds, results))).toBeGreaterThan(0);
+  },
+);
 
 /** The good jobs that are dead-lettered, each by a rule of docs/reference/retries.md. In the other scenarios, there are none. */
 const GIVEN_UP: Readonly<Record<string, number>> = {

@@ -1,14 +1,23 @@
 import { hasEnded } from '../../../src/admin/messages/message-states.ts';
+import { ADMINISTRATOR } from '../../../src/admin/parameters/agreed-work.ts';
 import { StoredIdentity } from '../../../src/broker/access/stored-users.ts';
-import type { BrokerConnection, BrokerSession, Delivery, Result } from '../../../src/broker/port/broker.ts';
+import type {
+  BrokerConnection,
+  BrokerSession,
+  Delivery,
+  OnPublishEnd,
+  Result,
+} from '../../../src/broker/port/broker.ts';
 import { brokerErrorText } from '../../../src/broker/port/broker-error.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import { addRetryHeaders } from '../../../src/client/jobs/retry-rules.ts';
 import { assert } from '../../../src/lib/assert.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
+import { derivedUuid } from '../../../src/lib/digest.ts';
+import { OLDEST_VERSION, VERSIONS } from '../../../src/lib/versions.ts';
 import { failedQueueOf } from '../../../src/message/failed-queue.ts';
 import { type FieldTable, text, textOf } from '../../../src/message/field-table.ts';
-import { KEY_HEADER } from '../../../src/message/job-key.ts';
+import { ID_HEADER, KEY_HEADER, RUN_HEADER } from '../../../src/message/job-key.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
 import { PROBE_MARK } from '../../../src/message/note-headers.ts';
 import { decodeProperties, encodeProperties } from '../../../src/message/properties.ts';
@@ -20,10 +29,12 @@ import {
   type KeyedApplication,
   type KeyedJob,
   KeyedOrders,
+  type KeyedQueue,
 } from '../../harness/orders/keyed-orders.ts';
 import { startServices } from '../nodes/node-services.ts';
 import { ShellClient, ShellCluster } from '../nodes/shell-cluster.ts';
 import { WatchedCluster } from '../nodes/watched-cluster.ts';
+import { OwnIds } from './own-ids.ts';
 import { consume, openSession } from './workers.ts';
 
 const CLIENTS_NODE = 'node-0';
@@ -43,13 +54,31 @@ function jobIn({ content }: Delivery) {
   return { job: JSON.parse(utf8Decode(body)) as KeyedJob, headers };
 }
 
-/** Keyed orders on three simulated nodes. The clients' node never fails, and the others do. */
-export async function runKeyedJobs(seed: number, count: number) {
-  const shell = await ShellCluster.formed({ seed });
+/** The queue with a schedule and a history, whose jobs are replayed. */
+const REPORTS = 'reports';
+const HISTORY = { 'x-history-max-age': '1h' };
+const SCHEDULE = {
+  every: '1s',
+  body: 'run',
+  'id-header': RUN_HEADER,
+  properties: { message_id: 'run', headers: { [ID_HEADER]: 'run' } },
+};
+/** The time after an upgrade within which all nodes learn of it, or lose their leases. */
+const LEARNT_MS = 10_000;
+
+/**
+ * Keyed orders, scheduled runs and replays on three simulated nodes. The clients' node never fails, and the others do. With `isUpgraded`,
+ * the cluster begins with the behaviour of the previous release, and finishes its upgrade after a third of the jobs.
+ */
+export async function runKeyedJobs(seed: number, count: number, isUpgraded: boolean) {
+  const shell = await ShellCluster.formed({ seed, version: isUpgraded ? OLDEST_VERSION : undefined });
   const { world } = shell;
   const random = shell.random.fork('keys');
   const { management } = new WatchedCluster(shell);
+  for (const name of shell.names) startServices(shell, name);
   const shop = await shell.client(CLIENTS_NODE);
+  const ids = new OwnIds();
+  const hasOwnIds = (): boolean => shop.gateway.version >= VERSIONS.v2_0_0;
   const access = management.accessOf(new StoredIdentity('guest', shop.gateway.access), VHOST);
   const wait = (ms: number) => new Promise<void>(resolve => world.schedule(ms, resolve));
   const recordOf = (name: string) => shop.gateway.topology.queue(VHOST, name)!;
@@ -62,8 +91,9 @@ export async function runKeyedJobs(seed: number, count: number) {
       assert(result.error.code === 'unavailable' || reason.includes('wait for its end'), reason);
     }
   };
-  for (const name of KEYED_NAMES) {
-    const request = { vhost: VHOST, name, ...KEYED_QUEUES[name], arguments: tableOf(KEYED_QUEUES[name].arguments) };
+  const queues = { ...KEYED_QUEUES, [REPORTS]: { settings: {}, arguments: HISTORY } };
+  for (const [name, given] of Object.entries(queues)) {
+    const request = { vhost: VHOST, name, ...given, arguments: tableOf(given.arguments) };
     const declare = () => management.jobQueues.declare(request, access, queue => shop.session.declareQueue(queue));
     await world.answer('the declaration', answer(declare));
   }
@@ -83,19 +113,25 @@ export async function runKeyedJobs(seed: number, count: number) {
     nowMs: () => world.nowMs,
     wait,
     async publish(queue, job, { key, group, ...rules }) {
-      const values = { [KEY_HEADER]: true, ...(group && { customer: group }) };
+      const values = { [KEY_HEADER]: key, ...(group && { customer: group }) };
       addRetryHeaders(values, rules);
       const headers = tableOf(values);
       while (!shop.connection.mayPublish) await wait(10);
       return new Promise(resolve => {
+        const [body, isUpgraded] = [JSON.stringify(job), hasOwnIds()];
         const publish = {
-          ...plainPublish(queue, JSON.stringify(job), { sequence: ++sequence }),
+          ...plainPublish(queue, body, { sequence: ++sequence }),
           properties: encodeProperties({ headers, messageId: key }),
           headers: () => headers,
           origin: { isUnique: true },
           isKeyed: true,
+          ownId: derivedUuid(job.number),
         };
-        assert(publisher.publish(publish, end => resolve(end === 'duplicate')) === 'routed', 'a job is refused');
+        const ended: OnPublishEnd = (end, id) => {
+          ids.published({ queue, key, id, body, isDuplicate: end === 'duplicate', isUpgraded });
+          resolve(end === 'duplicate');
+        };
+        assert(publisher.publish(publish, ended) === 'routed', 'a job is refused');
       });
     },
     async ended(queue, id) {
@@ -153,6 +189,7 @@ export async function runKeyedJobs(seed: number, count: number) {
         if (!connections.has(connection)) return;
         const { job, headers } = jobIn(delivery);
         const [number, attempt, isProbe] = [delivery.number, delivery.deliveryCount + 1, PROBE_MARK in headers];
+        const name = ids.delivered(delivery);
         const end = orders.began(job.number, world.nowMs);
         running.add(end);
         world.schedule(job.takesMs, () => {
@@ -161,6 +198,8 @@ export async function runKeyedJobs(seed: number, count: number) {
           const isDone = world.nowMs > job.outageUntilMs && (isProbe || attempt > job.fails);
           running.delete(end);
           end(world.nowMs, isDone);
+          if (isDone)
+            session.publish({ ...plainPublish('', name, { sequence: 0 }), resultOf: { consumer: 1, number } });
           if (isDone) session.settle(1, number, number, 'settle');
           else session.settle(1, number, number, 'fail', { reason: 'the bank is down' });
         });
@@ -169,6 +208,52 @@ export async function runKeyedJobs(seed: number, count: number) {
     }
   };
   for (let i = 0; i < 2; i++) startWorker(await connect());
+
+  const reporter: BrokerSession = openSession(await connect(), delivery => {
+    const { number } = delivery;
+    const takesMs = ids.delivered(delivery).startsWith('run') ? random.integer(0, 1_500) : 0;
+    world.schedule(takesMs, () => reporter.settle(1, number, number, 'settle'));
+  });
+  void consume(reporter, REPORTS, 20);
+  let ownIdsFromMs = isUpgraded ? Number.POSITIVE_INFINITY : 0;
+  ids.ownRunsFromS = ownIdsFromMs;
+  /** Each round publishes a report, and replays all reports and runs so far. At least one round follows the upgrade. */
+  const report = async (): Promise<void> => {
+    const { jobQueues, replays, tasks } = management;
+    const queue = { vhost: VHOST, name: REPORTS };
+    await answer(() => jobQueues.schedule(queue, 'runs', SCHEDULE, access, ADMINISTRATOR));
+    for (let round = 1; orders.counts.stored < count || ids.ownReplays === 0; round++) {
+      const messageId = `report-${round}`;
+      while (!shop.connection.mayPublish) await wait(10);
+      const publish = {
+        ...plainPublish(REPORTS, messageId, { sequence: ++sequence }),
+        properties: encodeProperties({ messageId }),
+      };
+      await new Promise(resolve => publisher.publish(publish, resolve));
+      await wait(random.integer(1_000, 8_000));
+      const isOwn = world.nowMs >= ownIdsFromMs;
+      const order = {
+        vhost: VHOST,
+        queue: REPORTS,
+        to: undefined,
+        user: 'guest',
+        messages: {},
+        rate: undefined,
+        requestId: `${++requests}`,
+      };
+      await tasks.ended(await answer(() => replays.start(order)), RUN_MS_MAX);
+      if (isOwn) ids.ownReplays += round;
+    }
+    await answer(() => jobQueues.unschedule(queue, 'runs', access));
+    while ((await application.left(REPORTS as KeyedQueue)) > 0) await wait(200);
+  };
+  const upgrade = async (): Promise<void> => {
+    if (!isUpgraded) return;
+    while (orders.counts.stored < count / 3) await wait(100);
+    for (; !hasOwnIds(); await wait(200)) void shell.leaderOf()?.cluster?.upgrade.finish();
+    ownIdsFromMs = world.nowMs + LEARNT_MS;
+    ids.ownRunsFromS = (shop.node.clock.wallMs() + LEARNT_MS) / 1_000;
+  };
 
   let isOver = false;
   const read = async (): Promise<void> => {
@@ -185,9 +270,11 @@ export async function runKeyedJobs(seed: number, count: number) {
       while (!shell.node(name).isReady) await wait(100);
     }
   };
-  const played = Promise.all([orders.play(count, AT_ONCE), disturb()]).finally(() => {
-    isOver = true;
-  });
+  const played = Promise.all([orders.play(count, AT_ONCE), disturb(), report(), upgrade()])
+    .then(() => ids.judge(management, access, answer))
+    .finally(() => {
+      isOver = true;
+    });
   void played.catch(() => {});
   void read();
   await world.until('all orders have ended', () => isOver, RUN_MS_MAX);
@@ -196,8 +283,9 @@ export async function runKeyedJobs(seed: number, count: number) {
   return {
     seed,
     ...orders.counts,
+    ...ids.counts,
     crashes,
     kills,
-    violation: broken && `${KEYED_PROMISES[broken.promise]}: ${broken.text}`,
+    violation: broken ? `${KEYED_PROMISES[broken.promise]}: ${broken.text}` : ids.broken[0],
   };
 }
