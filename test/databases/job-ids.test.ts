@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type ConfirmChannel, connect as connectAmqp } from 'amqplib';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { connect, type Jobs, type Warren } from '../../src/client/client.ts';
+import { connect, type JobHandle, type Jobs, type Warren } from '../../src/client/client.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
 import { providePython } from '../clients/libraries.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
@@ -20,12 +20,13 @@ import { eventually } from '../harness/waiting.ts';
  * With `BROKER_PROGRAM`, the failure lists the cells in which another release differs.
  */
 
-/** The job of a cell has the name of its queue as its id. */
+/** The job of a cell has the name of its queue as its id, or for a schedule as its key. */
 interface Cell {
   readonly way: Way;
   readonly state: string;
   readonly name: string;
   readonly jobs: Jobs;
+  readonly job: JobHandle;
 }
 
 interface Site {
@@ -224,12 +225,12 @@ async function firstJob(round: string, way: Way, state: string): Promise<Cell> {
   // The node with the running jobs is not killed, so its queues would have no failover.
   if (round.startsWith('failover') && (await leaderOf(name)).endsWith(here.node.name))
     return firstJob(`${round}-next`, way, state);
-  await jobs.publish(1, { id: name, ...(state === 'delayed' && { delayMs: HOUR_MS }) });
-  return { way, state, name, jobs };
+  const named = way.startsWith('schedule') ? { key: name } : { id: name };
+  const job = await jobs.publish(1, { ...named, ...(state === 'delayed' && { delayMs: HOUR_MS }) });
+  return { way, state, name, jobs, job };
 }
 
-async function reachState({ way, state, name, jobs }: Cell): Promise<void> {
-  const job = jobs.job(name);
+async function reachState({ way, state, name, jobs, job }: Cell): Promise<void> {
   const reach = (...states: string[]) =>
     eventually(`the state of ${name}`, async () => states.includes((await job.status()).state));
   if (/running|done|failed|forgotten/.test(state)) {

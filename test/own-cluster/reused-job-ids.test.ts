@@ -31,7 +31,7 @@ interface Run {
 }
 
 /** The job `a` runs under a lease, in a worker with a second slot. */
-async function leased(queue: string) {
+async function leased(queue: string, named: { id: string } | { key: string } = { id: 'a' }) {
   const proxy = await startCutProxy(cluster.ports[0]!.grpc);
   const own = await connect(proxy.address, { onError() {} });
   onTestFinished(() => own.close().then(proxy.close));
@@ -40,16 +40,23 @@ async function leased(queue: string) {
   const work = (_: unknown, job: Job) =>
     new Promise((resolve, reject) => runs.push({ job, signal: job.signal, resolve, reject }));
   (await own.jobs(queue)).work(work, { concurrency: 2 });
-  const handle = await jobs.publish(1, { id: 'a' });
+  const handle = await jobs.publish(1, named);
   const first = await eventually('the first run', () => runs[0]);
   proxy.cut();
   await first.job.saveProgress(1);
   return { jobs, handle, runs, first };
 }
 
-it('keeps the id of a job under a lease, for publishers and schedules', async () => {
-  const { jobs, handle, first } = await leased('kept');
+it('keeps the id of a job under a lease', async () => {
+  const { jobs, handle, first } = await leased('kept-id');
   expect(await jobs.publish(2, { id: 'a' })).toMatchObject({ isDuplicate: true });
+  first.resolve('first');
+  expect(await handle.result()).toBe('first');
+});
+
+it('keeps the key of a job under a lease, for publishers and schedules', async () => {
+  const { jobs, handle, first } = await leased('kept', { key: 'a' });
+  expect(await jobs.publish(2, { key: 'a' })).toMatchObject({ id: handle.id, isDuplicate: true });
   await jobs.schedule('a', { every: '1h', id: 'a' }, 3);
   expect(await runSchedule('kept')).toMatchObject({ skipped: true });
   first.resolve('first');

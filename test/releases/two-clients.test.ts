@@ -1,15 +1,19 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/client.ts';
 import { buildCommit, clientOf, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 
-it(`this client and that of ${PREVIOUS_RELEASE} take turns at one job, in one process and at a node of that release`, async () => {
+let program: string;
+beforeAll(() => {
   const directory = mkdtempSync(join(tmpdir(), 'warren-builds-'));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const program = buildCommit(directory, PREVIOUS_RELEASE);
+  program = buildCommit(directory, PREVIOUS_RELEASE);
+  return () => rmSync(directory, { recursive: true, force: true });
+}, 600_000);
+
+it(`this client and that of ${PREVIOUS_RELEASE} take turns at one job, in one process and at a node of that release`, async () => {
   const cluster = await ServerCluster.start({ nodes: 1, program: () => program });
   onTestFinished(() => cluster.stop());
   const open = async (by: typeof connect) => {
@@ -41,4 +45,29 @@ it(`this client and that of ${PREVIOUS_RELEASE} take turns at one job, in one pr
   ]);
   present.work((_, { progress }) => progress);
   expect(await job.result()).toEqual({ due: due.toJSON(), turn: 2 });
+});
+
+it(`the client of ${PREVIOUS_RELEASE} shares keys with this one at a node of this release`, async () => {
+  const cluster = await ServerCluster.start({ nodes: 1 });
+  onTestFinished(() => cluster.stop());
+  const open = async (by: typeof connect) => {
+    const warren = await by(`127.0.0.1:${cluster.nodes[0]!.grpc}`, { timeoutMs: 60_000 });
+    onTestFinished(() => warren.close());
+    return warren.jobs('keyed');
+  };
+  const [present, earlier] = [await open(connect), await open((await clientOf(program)).connect)];
+  const ids = new Set<unknown>();
+  for (const [data, [publisher, worker]] of [
+    [earlier, present],
+    [present, earlier],
+    [earlier, earlier],
+  ].entries()) {
+    const job = await publisher!.publish(data, { key: 'k' });
+    const twins = [await earlier.publish('twin', { key: 'k' }), await present.publish('twin', { key: 'k' })];
+    expect([job, ...twins].map(({ isDuplicate }) => isDuplicate)).toEqual([false, true, true]);
+    const working = worker!.work((given, { id }) => ids.add(id) && given);
+    expect(await Promise.all([job, ...twins].map(handle => handle.result()))).toEqual([data, data, data]);
+    await working.stop();
+  }
+  expect(ids.size).toBe(3);
 });

@@ -51,7 +51,7 @@ it('remembers no id that the client has generated, even if it deduplicates by me
   const worker = jobs.work(() => 'done');
   const handles = [await jobs.publish(1), await jobs.publish(2, { id: 'given' })];
   await Promise.all(handles.map(handle => handle.result()));
-  await worker.close();
+  await worker.stop();
   const again = await Promise.all(handles.map(({ id }) => jobs.publish(3, { id })));
   expect(again.map(({ isDuplicate }) => isDuplicate)).toEqual([false, true]);
 });
@@ -64,6 +64,29 @@ it('skips the run of a schedule exactly while an earlier one is in the queue', a
   expect(await run()).toBe('skipped');
   await worker.finish(running);
   expect(await run()).toBe('confirmed');
+});
+
+it('gives each copy from the history an id of its own, and shows its state for the original', async () => {
+  await channel.assertQueue('replayed', { arguments: { 'x-history-max-age': '1h' } });
+  const jobs = await warren.jobs('replayed');
+  const original = await jobs.publish(1, { id: 'a' });
+  await jobs.queue.purge();
+  const ids: unknown[] = [];
+  const working = jobs.work((_, { id }) => void ids.push(id));
+  await said('messages', 'replay', 'replayed', '--not-done');
+  await expect.poll(() => Array.fromAsync(jobs.list({ state: 'done' }))).toHaveLength(1);
+  await said('messages', 'replay', 'replayed', '--not-done');
+  const path = '/api/warren/queues/%2F/replayed/history/0/resend';
+  await http.ask('POST', path, (await http.get(path)) as object);
+  await expect.poll(() => jobs.counts()).toMatchObject({ waiting: 0, running: 0 });
+  await working.stop();
+  expect([ids.length, new Set([...ids, 'a']).size, (await original.status()).state]).toEqual([2, 3, 'purged']);
+});
+
+it.each([undefined, 'message-id', 'order'])('stores the id of a command once, with ids in %s', async header => {
+  const jobs = await warren.jobs(`typed-${header}`, header === undefined ? {} : { deduplicationHeader: header });
+  for (let i = 0; i < 2; i++) await said('messages', 'publish', jobs.queue.name, '1', '--id', 'a');
+  expect([(await jobs.publish(1, { id: 'a' })).isDuplicate, (await jobs.counts()).waiting]).toEqual([true, 1]);
 });
 
 it('takes a job back from a remote shovel, even before the acknowledgement of the shovel that took it', async () => {
@@ -97,9 +120,9 @@ it('stores the dead letter of a scheduled run while the next run waits', async (
   const run = () => http.ask('POST', '/api/schedules/vhost/%2F/nightly%2Fa/run', {});
   await run();
   await worker.giveUp(await worker.take('nightly'), 'no paper');
-  const { headers } = (await worker.take('nightly.failed')).properties;
+  const { headers, messageId } = (await worker.take('nightly.failed')).properties;
   await run();
-  await publisher.publish('nightly', 'a', { headers });
+  await publisher.publish('nightly', messageId, { headers });
   expect(await channel.checkQueue('nightly')).toMatchObject({ messageCount: 2 });
 });
 

@@ -126,7 +126,9 @@ class WorkflowSearch {
     }
   }
 
-  async run(id: string): Promise<Workflow> {
+  async run(idOrKey: string): Promise<Workflow> {
+    const named = await jobStates(this.#deps, this.#tracking, idOrKey, false);
+    const [id = idOrKey] = (named.ok && named.value.found.length === 0 && named.value.keyedJobIds?.values()) || [];
     const own = this.#job(id);
     await this.#readNext();
     const first = own.messages[0] ?? (await this.#searchBlindly(id));

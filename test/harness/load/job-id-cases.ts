@@ -5,7 +5,7 @@ import { join } from 'node:path';
 const MANUAL = 'docs/use/deduplication.md';
 
 const PUBLISHER = 'a publisher or an outbox';
-const SCHEDULE = 'a schedule';
+const SCHEDULE = 'a schedule, whose id is a key';
 const SHOVEL = 'a shovel of Warren, or a bridge in another cluster';
 const DEAD_LETTER = 'a script or a shovel, as a dead letter with its `x-death`';
 const TRANSFER = 'a federated queue, a bridge in this cluster, a TTL queue, a replay';
@@ -24,7 +24,7 @@ const WAYS = {
   'amqp-without-id': [undefined, 'SSSS'],
   'celery-without-id': [undefined, 'SSSS'],
   'outbox-without-id': [undefined, 'SSSS'],
-  'schedule-without-id': [undefined, 'SSSS'],
+  'schedule-without-id': [SCHEDULE, 'DDSS'],
   schedule: [SCHEDULE, 'DDSS'],
   shovel: [SHOVEL, 'SSSD'],
   'remote-shovel': [SHOVEL, 'SSSD'],

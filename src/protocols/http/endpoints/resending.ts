@@ -72,7 +72,12 @@ const CHANGED = {
 
 type Changed = FieldValues<typeof CHANGED>;
 
-async function sendAgain(call: Call<Changed>, queue: QueueRecord, replaces?: MessageOrigin): Promise<boolean> {
+/** `replayed`: the queue whose history has the message. The copy then gets a new id, unless the operator has given it one. */
+async function sendAgain(
+  call: Call<Changed>,
+  queue: QueueRecord,
+  { replaces, replayed }: { readonly replaces?: MessageOrigin; readonly replayed?: QueueRecord } = {},
+): Promise<boolean> {
   const { exchange, routing_key: routingKey, properties: given, payload } = call.body;
   const { row, known, properties: before } = await publishedAt(call, queue);
   const body = payload === undefined ? await wholeBody(call, queue, row) : Buffer.from(payload);
@@ -85,7 +90,10 @@ async function sendAgain(call: Call<Changed>, queue: QueueRecord, replaces?: Mes
     const isKept = (name: string): boolean => headers?.get(name) === before.headers?.get(name);
     const outdated = isChanged ? ['argsrepr', 'kwargsrepr'].filter(isKept) : [];
     const edited = withoutTaskHeaders(headers === undefined ? properties : { ...properties, headers }, outdated);
-    return decodeProperties(restartedProperties(encodeProperties(withReturn(call, known, edited)), randomUUID()))!;
+    const copy = randomUUID();
+    const restarted = restartedProperties(encodeProperties(withReturn(call, known, edited)), copy);
+    const needsId = replayed !== undefined && edited.messageId === before.messageId;
+    return decodeProperties(needsId ? call.management.replays.withOwnId(replayed, restarted, copy) : restarted)!;
   });
   const event = { event: 'messages.returned', vhost: queue.vhost, object: call.path.queue } as const;
   if (isRouted) call.management.operator?.did({ ...event, messages: 1 });
@@ -133,7 +141,7 @@ async function replaceMessage(call: Call<Changed>, queue: QueueRecord): Promise<
   }
   let isRouted = false;
   try {
-    isRouted = await sendAgain(call, queue, held.origin);
+    isRouted = await sendAgain(call, queue, { replaces: held.origin });
   } finally {
     await (isRouted ? held.moved() : held.release());
   }
@@ -167,7 +175,8 @@ const keptStream = (call: Call): QueueRecord => {
 const resendKept = {
   ...action(
     'management',
-    async (call: Call<Changed>) => ok({ routed: await sendAgain(call, keptStream(call)), removed: false }),
+    async (call: Call<Changed>) =>
+      ok({ routed: await sendAgain(call, keptStream(call), { replayed: readableQueue(call) }), removed: false }),
     fields(CHANGED),
   ),
   bodyKind: 'message' as const,

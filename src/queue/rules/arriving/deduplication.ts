@@ -20,7 +20,7 @@ export const idOf = ({ arriving: { ids } }: ShardState, { header }: Deduplicatio
 
 /**
  * Whether the key of the arriving message decides about it. Such a message is a duplicate only while a job with that key is in the queue
- * (`keyed-jobs.ts`), regardless of `x-cache-ttl`.
+ * (`remembering/job-keys.ts`), regardless of `x-cache-ttl`.
  */
 export const isKeyed = ({ version, arriving }: ShardState, { config }: QueueState): boolean =>
   arriving.isKeyed && config.track !== undefined && version >= VERSIONS.v1_1_0;

@@ -2,8 +2,8 @@ import type { CommandOf } from '../../commands/command-table.ts';
 import { ID_WINDOW_IDS_MAX } from '../../commands/limits.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import { continuesWork } from './continued-work.ts';
 import { idOf, isKeyed } from './deduplication.ts';
-import { continuesWork } from './job-ids.ts';
 
 /**
  * A queue forgets no id to make room. It refuses new ones while a replica lacks the memory (`cluster/node-session/id-room.ts`), or while it

@@ -77,6 +77,12 @@ export function keyHolder(state: ShardState, queue: QueueState): string | undefi
   return keyedIdAt(chunk.storage!, chunk.slotOf(position));
 }
 
+/** Whether another job holds the key of the arriving message. A backup is restored whole (`isAboveLimit`), and an edited copy may replace its original. */
+export function isKeyTaken(state: ShardState, queue: QueueState): boolean {
+  const { again } = state.arriving;
+  return !again?.isAboveLimit && again?.replaces?.queue !== queue.id && keyHolder(state, queue) !== undefined;
+}
+
 /** The id of the last job whose key has this digest. Undefined: there is none, or a job with that id is in the queue or has ended later. */
 export function lastJobWithKey(state: ShardState, queue: QueueState, key: Digest): string | undefined {
   const { messages, tracking, config } = queue;

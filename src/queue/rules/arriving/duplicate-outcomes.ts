@@ -5,15 +5,9 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { keyHolder, lastJobWithKey } from '../remembering/job-keys.ts';
 import { lastStatus } from '../remembering/tracking.ts';
-import { isKeyed } from './deduplication.ts';
+import { isKeyed, isKnown } from './deduplication.ts';
 
-/** A job with a key is a duplicate exactly while another job holds that key. Its publisher then gets the id of that job. */
-
-/** A backup is restored whole (`isAboveLimit`), and an edited copy may replace its original. */
-export function isKeyTaken(state: ShardState, queue: QueueState): boolean {
-  const { again } = state.arriving;
-  return !again?.isAboveLimit && again?.replaces?.queue !== queue.id && keyHolder(state, queue) !== undefined;
-}
+/** What a publisher learns about a message that no queue has stored, because it is a duplicate or a repeated publish. */
 
 /** The first of these queues in which the arriving message has a key, if its publisher wants to know its job. */
 function namingQueue(state: ShardState, queues: readonly QueueState[]): QueueState | undefined {
@@ -22,11 +16,15 @@ function namingQueue(state: ShardState, queues: readonly QueueState[]): QueueSta
   return isNamed ? queues.find(queue => isKeyed(state, queue)) : undefined;
 }
 
-/** The outcome for a message that is a duplicate in all of these queues. Undefined: not because of a key. */
-export function keyTakenOutcome(state: ShardState, queues: readonly QueueState[]): Outcome | undefined {
-  const queue = namingQueue(state, queues);
-  const jobId = queue && keyHolder(state, queue);
-  return jobId === undefined ? undefined : { kind: 'other-job', jobId, isDuplicate: true };
+/** The outcome for a message that is a duplicate in all of these queues. Undefined: its publisher only gets a confirm. */
+export function duplicateOutcome(state: ShardState, queues: readonly QueueState[]): Outcome | undefined {
+  const { isUnique, isScheduled } = state.arriving.origin;
+  if (state.version < VERSIONS.v75 || !(isUnique || isScheduled)) return undefined;
+  const keyed = namingQueue(state, queues);
+  const jobId = keyed && keyHolder(state, keyed);
+  if (jobId !== undefined) return { kind: 'other-job', jobId, isDuplicate: true };
+  const isInTime = state.version >= VERSIONS.v2_0_0 || queues.some(one => isKnown(state, one) || isKeyed(state, one));
+  return { kind: 'duplicate', isLate: !isInTime };
 }
 
 /**
