@@ -9,7 +9,7 @@ export const MORE_THAN_SHOWN = 'more_than_shown';
 
 export type BulkOperation = 'delete' | 'redrive' | 'move' | 'retry' | 'replay';
 
-/** The job states for which a replay needs a warning: an unfinished job would run twice, and a cancelled job would run after all. */
+/** The job states that a replay or a restore skips by default: an unfinished job would run twice, and a cancelled job would run after all. */
 export const RISKY_STATES = [...UNFINISHED_STATES, 'cancelled'] as const;
 /** The job states in which a job may also be in a dead-letter queue. */
 const DEAD_STATES = ['failed', 'expired', 'dropped'];
@@ -19,6 +19,7 @@ export const STAYS = {
   running: 'with a consumer; cancel such a job with warren messages cancel',
   ownTime: 'a retry that Celery has published without warren_celery 1.1 waits for its own time (eta)',
   notRetrying: 'not waiting for a retry',
+  risky: 'jobs that still wait or run, or were cancelled; --all-states includes them',
   attempt: 'further attempts at the same jobs, which would run more than once; --offset N names one',
 } as const;
 

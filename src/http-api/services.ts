@@ -103,6 +103,14 @@ export type ContentsDryRun = Shown & {
   readonly messages: number;
 };
 
+/** The dry run of a change of policies or settings. */
+export type Losses = ContentsDryRun & {
+  /** Whether the change deletes messages, or other data such as a history. */
+  readonly deletes_data: boolean;
+  /** What the change takes away or does not achieve, as texts for people, the worst first. */
+  readonly warnings: readonly string[];
+};
+
 /** The dry run of a purge or a deletion of queues. */
 export type QueuesDryRun = ContentsDryRun & {
   /** The numbers of each queue. `running` counts unacknowledged messages, which a deletion takes and a purge leaves. */
@@ -148,21 +156,22 @@ export type QueueDryRun = DryRun &
  * repeated attempts at the same job, so `messages` can be negative. `filter`, `stays` and `dead_letters` are present only if the request
  * sets `details`.
  */
-export type ReplayCount = DryRun & {
-  /** Whether the queue dead-letters failed jobs. If so, a failed job stays in the dead-letter queue even after it is replayed. */
-  readonly dead_letters?: boolean;
-  /** The moment at which `states` was counted, to be sent as `states_at` in later requests. It is not a time of day. */
-  readonly states_at?: number;
-  /** The number of messages that are left out, because the queue no longer knows the state of their jobs. */
-  readonly undecided?: number;
-  /**
-   * The maximum number of messages that may lie just outside `since` or `until`, because arrival times are approximate. Present only on
-   * the first page.
-   */
-  readonly inexact?: number;
-  /** The value to send as `after` to count the next page. Absent on the last page. */
-  readonly next?: number;
-};
+export type ReplayCount = DryRun &
+  Shown & {
+    /** Whether the queue dead-letters failed jobs. If so, a failed job stays in the dead-letter queue even after it is replayed. */
+    readonly dead_letters?: boolean;
+    /** The moment at which `states` was counted, to be sent as `states_at` in later requests. It is not a time of day. */
+    readonly states_at?: number;
+    /** The number of messages that are left out, because the queue no longer knows the state of their jobs. */
+    readonly undecided?: number;
+    /**
+     * The maximum number of messages that may lie just outside `since` or `until`, because arrival times are approximate. Present only on
+     * the first page.
+     */
+    readonly inexact?: number;
+    /** The value to send as `after` to count the next page. Absent on the last page. */
+    readonly next?: number;
+  };
 
 export type Schedule = NameInVhost & {
   readonly state: string;

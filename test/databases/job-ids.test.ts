@@ -205,13 +205,16 @@ const SENDERS: Record<Way, Sender> = {
     await send(here, `${name}.source`, cell, { messageTtl: 0, deadLetterExchange: '', deadLetterRoutingKey: name });
     await eventually(`the job of ${name}`, async () => (await lengthOf(here, name)) > before);
   }),
-  replay: each(({ name }) => command('messages', 'replay', name, '--offset', '0')),
+  replay: each(({ name }) => command('messages', 'replay', name, '--offset', '0', '--all-states')),
   'celery-retry': byCelery,
   redrive: each(async cell => {
     await send(here, `${cell.name}.source`, cell);
     await command('messages', 'redrive', `${cell.name}.source`);
   }),
-  restore: each(({ name }) => command('restore', backupOf(name), '--queue', name)),
+  // Without the flag, a restore would leave out the jobs that wait or run; with it, it would lift a cancellation.
+  restore: each(({ name, state }) =>
+    command('restore', backupOf(name), '--queue', name, ...(state === 'cancelled' ? [] : ['--all-states'])),
+  ),
 };
 
 async function firstJob(round: string, way: Way, state: string): Promise<Cell> {

@@ -61,7 +61,7 @@ it('retries that release 0.5.0 has stored are found by the ids of their jobs, an
     (await http.ask('POST', '/api/warren/queues/%2F/jobs/replay', { states: ['failed'], dry_run: true })).json;
   expect([await stateOf('dead'), await failed()]).toEqual([
     'failed 2',
-    { messages: 1, states: { failed: 1 }, states_at: expect.any(Number) },
+    { messages: 1, states: { failed: 1 }, states_at: expect.any(Number), shown: expect.any(String) },
   ]);
   expect(await stateOf('cancelled', 'DELETE')).toBe('cancelled 2');
   const waited = stateOf('paid', 'GET', '?wait=30');
@@ -74,7 +74,7 @@ it('retries that release 0.5.0 has stored are found by the ids of their jobs, an
   await worker.finish(await worker.take('jobs'));
   await expect.poll(() => stateOf('dead')).toMatch(/^done/);
   expect([await failed(), await worker.channel.get('jobs')]).toEqual([
-    { messages: 0, states_at: expect.any(Number) },
+    { messages: 0, states_at: expect.any(Number), shown: expect.any(String) },
     false,
   ]);
 }, 120_000);

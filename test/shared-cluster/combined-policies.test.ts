@@ -126,9 +126,9 @@ it('tools for RabbitMQ neither see nor change an additive policy; warren lists a
     { name: 'tasks', additive: null },
     { name: 'tasks', additive: true },
   ]);
-  await warren('policies', 'clear', 'tasks');
+  await warren('policies', 'clear', 'tasks', '--yes');
   expect(await settingNames()).toEqual(['x-track']);
-  await warren('policies', 'clear', 'tasks');
+  await warren('policies', 'clear', 'tasks', '--yes');
   expect(await settingNames()).toEqual([]);
 });
 
@@ -155,9 +155,10 @@ describe('a change that deletes a history', () => {
     ['definitions', 'import', file],
   ];
 
-  it.each(COMMANDS)('by warren %s %s warns, and goes on in a script', async (...words) => {
+  it.each(COMMANDS)('by warren %s %s warns, and needs --yes in a script', async (...words) => {
     await set('tasks', TASKS);
-    const { code, error } = await warren(...words);
+    expect([(await warren(...words)).code, await settingNames()]).toEqual([1, ['x-history-max-age']]);
+    const { code, error } = await warren(...words, '--yes');
     expect([code, ...error.split('\n', 2)]).toEqual([
       0,
       `warren: ${DELETED}`,

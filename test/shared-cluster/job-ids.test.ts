@@ -203,6 +203,7 @@ describe('a warning', () => {
         'changed',
         '--preset',
         'jobs',
+        '--yes',
         '--settings',
         JSON.stringify({ 'deduplication-header': header }),
       );

@@ -43,6 +43,10 @@ it('tells which queues a policy would change, what it replaces, and how many mes
       outranked: 0,
       changed: 2,
       surplus: 5,
+      messages: 5,
+      deletes_data: true,
+      shown: expect.any(String),
+      warnings: expect.arrayContaining([expect.stringContaining('5 messages above the new limit are deleted')]),
       losses: [{ kind: 'dropped', queues: 1, messages: 5 }],
       first: [
         {

@@ -162,7 +162,7 @@ describe('a replay', () => {
     expect([properties.messageId, customer, from]).toEqual([
       'id 5',
       2,
-      { queue: 'orders', offset: 5, time: { '!': 'timestamp', value: expect.any(Number) } },
+      { id: 'id 5', queue: 'orders', offset: 5, time: { '!': 'timestamp', value: expect.any(Number) } },
     ]);
     expect(await findAll({})).toHaveLength(10);
   });
@@ -170,7 +170,7 @@ describe('a replay', () => {
   it('takes those that are chosen, and a dry run counts them', async () => {
     const chosen = { key: 'order.paid', where: { customer: 1 } };
     const { json } = await nodes[1]!.ask('POST', path('replay'), { ...chosen, dry_run: true });
-    expect(json).toEqual({ messages: 2 });
+    expect(json).toEqual({ messages: 2, shown: expect.any(String) });
     expect(await replay({ to: 'again', ...chosen })).toMatchObject({ done: 2, total: 10 });
     expect(textsOf(await all('again'))).toEqual(['order 1', 'order 7']);
     const none = { to: 'again', since: middleMs + 3_600_000 };

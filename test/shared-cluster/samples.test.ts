@@ -125,7 +125,7 @@ async function restart(code: string, given: Readonly<Record<string, unknown>>, j
     await stops[0]!();
     await running;
   }
-  expect(await runWarren(cluster, 'policies', 'clear', 'once')).toMatchObject({ code: 0 });
+  expect(await runWarren(cluster, 'policies', 'clear', 'once', '--yes')).toMatchObject({ code: 0 });
   expect(began.sort()).toEqual(bodies.sort());
 }
 

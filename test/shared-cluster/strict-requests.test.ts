@@ -33,7 +33,8 @@ it('each route below /warren refuses an unknown field and an unknown query param
         /^400 unknown query parameter 'odd'/,
       );
       const body = path === 'warren/cli/changes' ? { kind: 'delete-user', odd: 1 } : { odd: 1 };
-      if (method !== 'GET')
+      // The dry run of an import takes the same documents as RabbitMQ's route.
+      if (method !== 'GET' && !path.startsWith('warren/definitions/'))
         expect(await refusalOf(method, path, body), `${method} ${path}`).toMatch(/^400 unknown field 'odd'/);
     }
   }

@@ -60,7 +60,7 @@ it('gives a job one state and all attempts, also if a retry goes to another queu
   const failed = { queue: 'jobs', reason: RETRIED };
   expect(await statesOf('pay#retry-1', '?attempts=true')).toMatchObject([{ failed_attempts: [failed, failed] }]);
   const replay = await http.ask('POST', '/api/warren/queues/%2F/jobs/replay', { states: ['failed'], dry_run: true });
-  expect(replay.json).toEqual({ messages: 0, undecided: 1, states_at: expect.any(Number) });
+  expect(replay.json).toEqual({ messages: 0, undecided: 1, states_at: expect.any(Number), shown: expect.any(String) });
   const found = await http.ask('POST', '/api/warren/find/%2F', { where: { '': 'pay' } });
   expect((found.json as { messages: unknown[] }).messages).toHaveLength(3);
 });
@@ -71,19 +71,32 @@ it('counts a job whose retry has not arrived among those that a replay by state 
   await worker.retry(await worker.take('lossy'));
   const failed = async (): Promise<unknown> =>
     (await http.ask('POST', '/api/warren/queues/%2F/lossy/replay', { states: ['failed'], dry_run: true })).json;
-  expect(await failed()).toEqual({ messages: 0, states_at: expect.any(Number) });
+  expect(await failed()).toEqual({ messages: 0, states_at: expect.any(Number), shown: expect.any(String) });
   await worker.retry(await worker.take('lossy'), 'nowhere');
   await expect.poll(() => statesOf('lost')).toMatchObject([{ state: 'failed', attempts: 2 }]);
-  expect(await failed()).toEqual({ messages: 0, undecided: 1, states_at: expect.any(Number) });
+  expect(await failed()).toEqual({
+    messages: 0,
+    undecided: 1,
+    states_at: expect.any(Number),
+    shown: expect.any(String),
+  });
 });
 
 it('gives the whole number in the first answer of a dry run without conditions, and only states in later ones', async () => {
   await worker.channel.assertQueue('counted', { arguments: RECORDED });
   for (const id of ['a', 'b', 'c']) await worker.publish('counted', id);
   const count = async (more = {}): Promise<unknown> =>
-    (await http.ask('POST', '/api/warren/queues/%2F/counted/replay', { dry_run: true, ...more })).json;
-  await expect.poll(() => count()).toEqual({ messages: 3, states: { waiting: 3 }, states_at: expect.any(Number) });
-  expect(await count({ after: 1 })).toEqual({ messages: 0, states: { waiting: 2 }, states_at: expect.any(Number) });
+    (await http.ask('POST', '/api/warren/queues/%2F/counted/replay', { dry_run: true, all_states: true, ...more }))
+      .json;
+  await expect
+    .poll(() => count())
+    .toEqual({ messages: 3, states: { waiting: 3 }, states_at: expect.any(Number), shown: expect.any(String) });
+  expect(await count({ after: 1 })).toEqual({
+    messages: 0,
+    states: { waiting: 2 },
+    states_at: expect.any(Number),
+    shown: expect.any(String),
+  });
 });
 
 it('does not call a workflow complete whose chord has no body', async () => {

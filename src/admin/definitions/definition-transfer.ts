@@ -9,10 +9,10 @@ import { parseLongJson } from '../../lib/exact-json.ts';
 import { boundedJson } from '../../lib/relaxed-json.ts';
 import { GROUPS_PER_TURN } from '../lists/access-rows.ts';
 import { jobQueueWarnings } from '../parameters/job-queue-warnings.ts';
-import type { PolicyChange } from '../parameters/policy-change.ts';
+import type { SettingsChange } from '../parameters/policy-change.ts';
 import { inSafeOrder, type OrderDependencies } from '../parameters/policy-order.ts';
+import { settingsIn } from './changed-settings.ts';
 import { unchanging } from './check.ts';
-import { policiesIn } from './definitions.ts';
 import { exportDefinitions } from './export.ts';
 import { DefinitionsImporter, type ImportDependencies } from './import.ts';
 import { parseDefinitions } from './parser.ts';
@@ -20,8 +20,8 @@ import { IMPORT_LENGTH_MAX, POLICIES_FOLLOW } from './parts.ts';
 
 /** Characters in one piece of an export, which takes a few milliseconds (R10). */
 const PIECE_LENGTH = 64 * 1024;
-/** Finds the sections that can contain policies, so that parts with thousands of queues are parsed only once. */
-const WITH_POLICIES = /"(parameters|additive_policies|policies)":/;
+/** Finds the sections that can contain policies or job settings, so that parts with thousands of queues are parsed only once. */
+const WITH_POLICIES = /"(parameters|additive_policies|policies|settings)":/;
 
 /** Undefined if the text is not valid JSON. */
 const parseDocument = (text: string): unknown => attempt(() => parseLongJson(text));
@@ -90,13 +90,13 @@ export class DefinitionTransfer {
     };
   }
 
-  /** Returns the policies in the parts of a document. An invalid part has none. */
-  async policiesIn(texts: readonly string[], vhost: string | undefined): Promise<PolicyChange[]> {
-    const found: PolicyChange[] = [];
+  /** Returns the policies and job settings in the parts of a document. An invalid part has none. */
+  async settingsIn(texts: readonly string[], vhost: string | undefined): Promise<SettingsChange[]> {
+    const found: SettingsChange[] = [];
     for (const text of texts) {
       if (text.length > IMPORT_LENGTH_MAX || !WITH_POLICIES.test(text)) continue;
       const parsed = parseDefinitions(parseDocument(text), { vhost });
-      if (parsed.ok) found.push(...policiesIn(parsed.value));
+      if (parsed.ok) found.push(...settingsIn(parsed.value));
       await this.#deps.nextTurn();
     }
     return found;

@@ -5,12 +5,15 @@ import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { messageGroupsOf } from '../../broker/session/publishing/publish-ids.ts';
 import { RoutePlan } from '../../broker/session/publishing/targets.ts';
+import { RISKY_STATES } from '../../http-api/dry-runs.ts';
 import { digestOf } from '../../lib/digest.ts';
-import { failed } from '../../lib/result.ts';
-import { decodeProperties } from '../../message/properties.ts';
+import { failed, succeeded } from '../../lib/result.ts';
+import { decodeProperties, trackedIdOf } from '../../message/properties.ts';
 import { producerSequenceOf } from '../../message/publish-numbers.ts';
 import { PUBLISHER_RANGES_MAX } from '../../queue/commands/limits.ts';
+import { jobStates } from './followed-retries.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import type { QueueStatus, StatesGateway } from './message-states.ts';
 import { type Stored, TRIES_MAX } from './stored-piece.ts';
 
 /**
@@ -28,14 +31,21 @@ import { type Stored, TRIES_MAX } from './stored-piece.ts';
 export interface SingleQueue {
   readonly digest: Uint8Array;
   readonly again: boolean;
+  /** Whether jobs are stored even if they wait, run, were cancelled, or have ended since `backedUpAtMs`. */
+  readonly allStates?: boolean;
+  readonly backedUpAtMs?: number;
+  readonly dryRun?: boolean;
 }
 
 interface SingleQueueDependencies extends AskingDependencies {
-  readonly gateway: Parameters<typeof storeAgain>[0] & Pick<ClusterGateway, 'mayRoute'>;
+  readonly gateway: Parameters<typeof storeAgain>[0] & Pick<ClusterGateway, 'mayRoute'> & StatesGateway;
 }
 
 /** The messages of one publisher. A shard must remember all its numbers, although partitions or refusals can leave a gap after each. */
 const PUBLISHER_MESSAGES = 2 * PUBLISHER_RANGES_MAX;
+
+/** The maximum number of job ids that a command remembers. After them, it begins anew. */
+const OWN_IDS_MAX = 500_000;
 
 export class SingleQueueRestore {
   readonly #queue: QueueRecord;
@@ -46,6 +56,8 @@ export class SingleQueueRestore {
   readonly #lastNumbers = new Map<number, Promise<Result<number>>>();
   /** The outcome of the last message of each group, unless it has let the next one pass. */
   readonly #lastOfGroup = new Map<number, Promise<Result<StoredEnd>>>();
+  /** The ids of the jobs that this command restores. The backup can have further messages with these ids, which must not be skipped. */
+  readonly #ownIds = new Set<string>();
   #count = 0;
 
   constructor(queue: QueueRecord, single: SingleQueue, deps: SingleQueueDependencies) {
@@ -64,23 +76,40 @@ export class SingleQueueRestore {
       return { message, publisher, number: ++this.#count };
     });
     const known = await Promise.all(numbered.map(one => this.#isKnown(one)));
-    if (known.includes(undefined))
+    const missing = numbered.filter((_, i) => !known[i]);
+    const needed = await Promise.all(missing.map(({ message }) => this.#isNeeded(message)));
+    if ([...known, ...needed].includes(undefined))
       return failed({ code: 'unavailable', text: `queue '${this.#queue.name}' does not answer: repeat the command` });
+    const wanted = missing.filter((_, i) => needed[i]);
+    const [skipped, leftOut] = [messages.length - missing.length, missing.length - wanted.length];
+    if (this.#single.dryRun) return succeeded({ stored: wanted.length, refused: 0, skipped, leftOut });
     const groupOf = this.#orderedGroups();
     const results = await Promise.all(
-      numbered
-        .filter((_, i) => !known[i])
-        .map(one =>
-          this.#storeInOrder(
-            { ...moved(one.message), producerSequence: producerSequenceOf(one) },
-            groupOf(one.message),
-          ),
+      wanted.map(one =>
+        this.#storeInOrder(
+          { ...moved(one.message, this.#single.allStates), producerSequence: producerSequenceOf(one) },
+          groupOf(one.message),
         ),
+      ),
     );
     const stored = results.filter(result => result.ok && result.value === 'stored').length;
     const tried = results.filter(result => !result.ok || result.value !== 'cancelled').length;
-    const counts = { stored, refused: tried - stored, skipped: messages.length - tried };
+    const counts = { stored, refused: tried - stored, skipped, leftOut: leftOut + wanted.length - tried };
     return results.find(result => !result.ok) ?? { ok: true, value: counts };
+  }
+
+  /** Whether the job of a message is lost, as far as the target knows. Undefined: the target has not answered. */
+  async #isNeeded({ properties }: EarlierMessage): Promise<boolean | undefined> {
+    const { allStates, backedUpAtMs = 0 } = this.#single;
+    const isJudged = !allStates && this.#deps.gateway.settings.of(this.#queue).track !== undefined;
+    const id = isJudged ? trackedIdOf(properties) : undefined;
+    if (id === undefined || this.#ownIds.has(id)) return true;
+    const states = await jobStates(this.#deps, [this.#queue], id, false);
+    if (!states.ok || states.value.silent.length > 0) return undefined;
+    if (!states.value.found.every(status => isLost(status, backedUpAtMs))) return false;
+    if (this.#ownIds.size === OWN_IDS_MAX) this.#ownIds.clear();
+    this.#ownIds.add(id);
+    return true;
   }
 
   /** Returns the function that finds the group whose order a message must keep. A single active consumer gets all messages in order. */
@@ -132,10 +161,21 @@ export class SingleQueueRestore {
   }
 }
 
+/** An end before the backup is not that of its message: the job may have failed here, and the backup is of its dead-letter queue. */
+function isLost({ state, atMs, exchange }: QueueStatus, backedUpAtMs: number): boolean {
+  if (RISKY_STATES.some(risky => risky === state)) return false;
+  const isDropped = (state === 'expired' || state === 'maxlen') && exchange === undefined;
+  return state === 'unknown' || state === 'purged' || isDropped || atMs < backedUpAtMs;
+}
+
 const letsPass = (outcome: Result<StoredEnd>): boolean => outcome.ok && outcome.value !== 'full';
 
-/** As in a move, the limits of the target apply, and the time to live starts again. */
-function moved(message: EarlierMessage): EarlierMessage {
+/** As in a move, the limits of the target apply, and the time to live starts again. `isRestart` lifts the cancellation of the job. */
+function moved(message: EarlierMessage, isRestart?: boolean): EarlierMessage {
   const { expiration } = decodeProperties(message.properties) ?? {};
-  return { ...message, ttlMs: expiration === undefined ? undefined : Number(expiration), again: { deliveryCount: 0 } };
+  return {
+    ...message,
+    ttlMs: expiration === undefined ? undefined : Number(expiration),
+    again: { deliveryCount: 0, isRestart },
+  };
 }

@@ -177,7 +177,16 @@ export class BackupReader {
 interface StoredMessagesDependencies extends BackupReaderDependencies {
   readonly gateway: Pick<
     ClusterGateway,
-    'topology' | 'home' | 'settings' | 'whenRouting' | 'mayRoute' | 'isEnded' | 'version' | 'aheadMs'
+    | 'topology'
+    | 'home'
+    | 'settings'
+    | 'whenRouting'
+    | 'mayRoute'
+    | 'isEnded'
+    | 'version'
+    | 'aheadMs'
+    | 'router'
+    | 'changed'
   >;
   readonly clock: Pick<Clock, 'wallMs' | 'after'>;
   /** The operator whom the audit trail names for restored messages. */
@@ -303,7 +312,7 @@ class MessageStorer {
     if (queue === undefined) return failed({ code: 'no-queue', vhost, name });
     this.#single ??= new SingleQueueRestore(queue, single, this.#deps);
     const result = await this.#single.store(messages);
-    if (result.ok) this.#note(vhost, name, result.value.stored);
+    if (result.ok && !single.dryRun) this.#note(vhost, name, result.value.stored);
     return result;
   }
 

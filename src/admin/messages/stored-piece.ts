@@ -59,4 +59,6 @@ export interface Stored {
   readonly refused: number;
   /** Only in the restore of a single queue: an earlier one has stored them. */
   readonly skipped?: number;
+  /** Only in the restore of a single queue: their jobs must not run again. */
+  readonly leftOut?: number;
 }

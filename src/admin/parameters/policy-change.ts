@@ -1,6 +1,7 @@
 import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
 import {
   isPolicyComponent,
+  JOB_SETTINGS,
   type ParameterKey,
   POLICY,
   type PolicyComponent,
@@ -16,8 +17,18 @@ export interface PolicyChange {
   readonly value?: string | undefined;
 }
 
-/** The change of a policy that is set or cleared as a parameter. Undefined for other parameters, and for requests that are refused. */
-export function policyChangeOf({ vhost, component, name }: ParameterKey, value?: string): PolicyChange | undefined {
+/** The new settings of the job queue `name`, as JSON. Without a value, it is no job queue any more. */
+export interface JobSettingsChange extends Omit<PolicyChange, 'component'> {
+  readonly component: typeof JOB_SETTINGS;
+  /** Whether the value is a declaration, which keeps some settings that it omits. */
+  readonly isDeclared?: boolean | undefined;
+}
+
+export type SettingsChange = PolicyChange | JobSettingsChange;
+
+/** The change of a policy or of job settings that are set or cleared as a parameter. Undefined for other parameters, and for requests that are refused. */
+export function policyChangeOf({ vhost, component, name }: ParameterKey, value?: string): SettingsChange | undefined {
+  if (vhost !== undefined && component === JOB_SETTINGS) return { vhost, component, name, value };
   if (vhost === undefined || !isPolicyComponent(component) || component === POLICY) return undefined;
   if (value === undefined) return { vhost, component, name };
   const fields = boundedJson(value).ok ? parseJson(value) : undefined;

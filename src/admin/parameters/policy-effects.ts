@@ -1,16 +1,20 @@
 import { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import type { Matched } from '../../broker/policies/effective-settings.ts';
-import { type Parameter, parameterKey } from '../../broker/policies/parameter-records.ts';
+import { declaredSettings } from '../../broker/policies/job-settings.ts';
+import { jsonText } from '../../broker/policies/json-value.ts';
+import { JOB_SETTINGS, type Parameter, parameterKey } from '../../broker/policies/parameter-records.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import { type Selection, selectionOf } from '../../broker/policies/policies.ts';
+import { queueSettingsOf } from '../../broker/policies/queue-settings.ts';
 import type { ExchangeRecord, QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { queueOfFailed } from '../../message/failed-queue.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { turnsOf } from '../lists/loop-share.ts';
 import { explainSettings, type QueueSetting } from './explained-settings.ts';
-import type { PolicyChange } from './policy-change.ts';
+import type { SettingsChange } from './policy-change.ts';
 import { isLimitLowered, type Loss, lossesBy, mayDrop } from './policy-losses.ts';
 
 /** The policies and settings of a queue or an exchange. Exchanges have no `settings`. */
@@ -61,22 +65,31 @@ interface Course {
 }
 
 /**
- * Compares each queue and exchange that the old or new policies match with its state after the changes. Changes nothing. `isStepwise`: the
+ * Compares each queue and exchange that the old or new policies match, or whose job settings change, with its state after the changes. Changes nothing. `isStepwise`: the
  * changes take effect one after the other.
  */
 export async function effectsOf(
   deps: EffectDependencies,
   vhost: string,
-  changes: readonly PolicyChange[],
+  all: readonly SettingsChange[],
   isStepwise = false,
 ): Promise<Effect[]> {
   const { parameters, topology } = deps.gateway;
+  const changes = all.filter(({ component }) => component !== JOB_SETTINGS);
+  const jobs = new Map(all.flatMap(one => (one.component === JOB_SETTINGS ? [[one.name, one]] : [])));
   const keys = new Set(changes.map(parameterKey));
   const isChanged = (policy: Parameter): boolean => keys.has(parameterKey(policy));
   const present = parameters.policiesOf(vhost);
   const added = changes.flatMap(({ value, ...key }) => (value === undefined ? [] : { ...key, value }));
   const today = settingsBy(parameters, present);
-  const then = settingsBy(parameters, [...present.filter(policy => !isChanged(policy)), ...added]);
+  const then = settingsBy(parameters, [...present.filter(policy => !isChanged(policy)), ...added], queue => {
+    const change = jobs.get(queue.name);
+    if (change === undefined) return parameters.jobSettings(queue);
+    if (change.value === undefined) return undefined;
+    const [stored, given] = [parameters.jobSettings(queue), { ...change, value: change.value }];
+    if (!change.isDeclared || stored === undefined) return given;
+    return { ...given, value: jsonText(declaredSettings(queueSettingsOf(stored), queueSettingsOf(given))) };
+  });
   const olds = present.filter(isChanged).flatMap(policy => selectionOf(policy) ?? []);
   const news = added.flatMap(policy => selectionOf(policy) ?? []);
   const turns = turnsOf(deps);
@@ -86,7 +99,8 @@ export async function effectsOf(
   for (const record of topology.queues(vhost)) {
     if (turns.isOver) await turns.pause();
     const selected = news.filter(one => one.hasQueue(record));
-    if (selected.length === 0 && !olds.some(one => one.hasQueue(record))) continue;
+    const hasJobChange = jobs.has(record.name) || jobs.has(queueOfFailed(record.name) ?? '');
+    if (selected.length === 0 && !hasJobChange && !olds.some(one => one.hasQueue(record))) continue;
     const [before, after] = [sideOf(today, record), sideOf(then, record)];
     const [old, between, next] = [inForce(before), argumentsBetween(record), inForce(after)];
     const mayLose = (table: FieldTable) => lossesBy(old, table, undefined).length > 0 || isLimitLowered(old, table);
@@ -147,7 +161,11 @@ function stepsOf(parameters: ParametersView, present: readonly Parameter[], adde
 }
 
 /** The settings that follow from these policies. They stay the same if another operator changes policies in the meantime. */
-export const settingsBy = (parameters: ParametersView, policies: readonly Parameter[]): QueueSettings =>
+export const settingsBy = (
+  parameters: ParametersView,
+  policies: readonly Parameter[],
+  jobSettings: ParametersView['jobSettings'] = queue => parameters.jobSettings(queue),
+): QueueSettings =>
   new QueueSettings({
     version: 0,
     clusterVersion: parameters.clusterVersion,
@@ -155,7 +173,7 @@ export const settingsBy = (parameters: ParametersView, policies: readonly Parame
     hasPolicies: () => policies.length > 0,
     policiesOf: () => policies,
     get: key => parameters.get(key),
-    jobSettings: queue => parameters.jobSettings(queue),
+    jobSettings,
   });
 
 const sideOf = (settings: QueueSettings, queue: QueueRecord): Side => ({

@@ -1,15 +1,19 @@
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
+import { NOT_SHOWN } from '../../broker/operators/shown-queues.ts';
 import type { Matched } from '../../broker/policies/effective-settings.ts';
+import { jobSettingsFault } from '../../broker/policies/job-settings.ts';
+import { parseJson } from '../../broker/policies/json-value.ts';
 import { checkParameterCommand } from '../../broker/policies/parameter-commands.ts';
-import { ADDITIVE_POLICY, type Parameter, POLICY } from '../../broker/policies/parameter-records.ts';
+import { ADDITIVE_POLICY, JOB_SETTINGS, type Parameter, POLICY } from '../../broker/policies/parameter-records.ts';
 import { isAmong } from '../../broker/policies/policies.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import type { BrokerError } from '../../broker/port/broker-error.ts';
+import { type BrokerError, moreThanShown } from '../../broker/port/broker-error.ts';
+import { digestOf } from '../../lib/digest.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 import { turnsOf } from '../lists/loop-share.ts';
 import { isSameValue } from './explained-settings.ts';
-import type { PolicyChange } from './policy-change.ts';
+import type { PolicyChange, SettingsChange } from './policy-change.ts';
 import { type Effect, type EffectDependencies, effectsOf } from './policy-effects.ts';
 import { LOSSES, type Loss } from './policy-losses.ts';
 import { inSafeOrder } from './policy-order.ts';
@@ -38,7 +42,7 @@ export interface TotalLoss extends Omit<Loss, 'to' | 'isWhole'> {
 }
 
 /** The changes that a new policy, or the removal of one, would cause now. */
-export interface PolicyPreview {
+export interface PolicyPreview extends PolicyWarnings {
   /** The numbers of queues and exchanges to which the policy would apply; for a removal, to which it applies now. */
   readonly queues: number;
   readonly exchanges: number;
@@ -60,6 +64,21 @@ export interface PolicyWarnings {
   /** The worst first. */
   readonly warnings: readonly string[];
   readonly deletesData: boolean;
+  /** The number of messages that are deleted. */
+  readonly messages: number;
+  /** For `withinShown`: that number, and a digest of all other deletions, if there are any. */
+  readonly shown: string;
+}
+
+/** Fails if changes would now delete more messages than their dry run has shown, or other data. Undefined: there was no dry run. */
+export function withinShown(now: PolicyWarnings, shown: string | undefined): Result<PolicyWarnings> {
+  if (shown === undefined) return succeeded(now);
+  const [, messages, others] = /^(\d{1,15})-([\da-z]*)$/.exec(shown) ?? [];
+  if (messages === undefined) return NOT_SHOWN;
+  const isWithin = now.messages <= Number(messages) && (now.shown.endsWith('-') || now.shown.endsWith(`-${others}`));
+  return isWithin
+    ? succeeded(now)
+    : failed(moreThanShown(`the change now deletes more than was shown: ${now.warnings[0]}`));
 }
 
 const SHOWN_MAX = 100;
@@ -99,6 +118,7 @@ export class PolicyPreviews {
     changed.sort((a, b) => goingIn(b) - goingIn(a) || (a.queue < b.queue ? -1 : 1));
     const warnings = await this.#warningsOn(effects);
     return succeeded({
+      ...summaryOf(warnings),
       queues,
       outranked: Math.max(0, matching.length - queues),
       exchanges: held.length - queues,
@@ -106,45 +126,60 @@ export class PolicyPreviews {
       surplus: changed.reduce((sum, { surplus }) => sum + surplus, 0),
       losses: totalsOf(changed.flatMap(({ losses }) => losses)),
       first: changed.slice(0, SHOWN_MAX),
-      remarks: firstTexts(warnings.filter(({ topic }) => topic === 'lost-setting' || topic === 'no-effect')),
+      remarks: firstTexts(warnings.all().filter(({ topic }) => topic === 'lost-setting' || topic === 'no-effect')),
     });
   }
 
   /** Invalid policies cause no warnings, because they are refused. */
-  async warningsOf(changes: readonly PolicyChange[], isStepwise = false): Promise<PolicyWarnings> {
-    const vhosts = new Map<string, PolicyChange[]>();
+  async warningsOf(changes: readonly SettingsChange[], isStepwise = false): Promise<PolicyWarnings> {
+    const vhosts = new Map<string, SettingsChange[]>();
     for (const change of changes) {
       if (faultIn(change) === undefined) vhosts.getOrInsertComputed(change.vhost, () => []).push(change);
     }
     const effects: Effect[][] = [];
     for (const [vhost, own] of vhosts) effects.push(await effectsOf(this.#deps, vhost, own, isStepwise));
-    const warnings = await this.#warningsOn(effects.flat());
-    return { warnings: firstTexts(warnings), deletesData: warnings.some(({ topic }) => topic === 'deletion') };
+    return summaryOf(await this.#warningsOn(effects.flat()));
   }
 
-  /** The warnings for an import, which sets one policy after the other, and leaves a policy alone if it has the same value. */
-  async warningsOfImport(policies: readonly PolicyChange[]): Promise<PolicyWarnings> {
-    const valid = policies.filter(
-      (policy): policy is PolicyChange & Parameter => policy.value !== undefined && faultIn(policy) === undefined,
+  /**
+   * The warnings for an import, which sets one policy after the other, and then the settings of job queues. It leaves a policy alone if it
+   * has the same value.
+   */
+  async warningsOfImport(changes: readonly SettingsChange[]): Promise<PolicyWarnings> {
+    const valid = changes.filter(
+      (one): one is PolicyChange & Parameter =>
+        one.component !== JOB_SETTINGS && one.value !== undefined && faultIn(one) === undefined,
     );
     const { independent, dependent } = await inSafeOrder(this.#deps, valid);
     return this.warningsOf(
-      [...independent, ...dependent].filter(
-        policy => this.#deps.gateway.parameters.get(policy)?.value !== policy.value,
+      [...independent, ...dependent, ...changes.filter(({ component }) => component === JOB_SETTINGS)].filter(
+        change => this.#deps.gateway.parameters.get(change)?.value !== change.value,
       ),
       true,
     );
   }
 
-  async #warningsOn(effects: readonly Effect[]): Promise<PolicyWarning[]> {
+  async #warningsOn(effects: readonly Effect[]): Promise<PolicyWarningTexts> {
     const warnings = new PolicyWarningTexts();
     const turns = turnsOf(this.#deps);
     for (const effect of effects) {
       if (turns.isOver) await turns.pause();
       warnings.add(effect);
     }
-    return warnings.all();
+    return warnings;
   }
+}
+
+function summaryOf(texts: PolicyWarningTexts): PolicyWarnings {
+  const { messages, others } = texts.deletions();
+  const digest =
+    others.length === 0
+      ? ''
+      : digestOf(others.join('\n'))
+          .map(word => (word >>> 0).toString(36))
+          .join('');
+  const warnings = firstTexts(texts.all());
+  return { warnings, deletesData: messages + others.length > 0, messages, shown: `${messages}-${digest}` };
 }
 
 const requeued = (counts: QueueStatistics): QueueStatistics => ({
@@ -154,8 +189,13 @@ const requeued = (counts: QueueStatistics): QueueStatistics => ({
   unackedBytes: 0,
 });
 
-const faultIn = ({ value, ...key }: PolicyChange): BrokerError | undefined =>
-  value === undefined ? undefined : checkParameterCommand({ kind: 'set-parameter', ...key, value });
+function faultIn({ vhost, component, name, value }: SettingsChange): BrokerError | undefined {
+  if (value === undefined) return undefined;
+  const text = component === JOB_SETTINGS ? jobSettingsFault(parseJson(value)) : undefined;
+  return text
+    ? { code: 'invalid', text }
+    : checkParameterCommand({ kind: 'set-parameter', vhost, component, name, value });
+}
 
 function firstTexts(warnings: readonly PolicyWarning[]): string[] {
   const texts = warnings.slice(0, WARNINGS_MAX).map(({ text }) => text);

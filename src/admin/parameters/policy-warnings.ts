@@ -38,6 +38,8 @@ interface Note {
   readonly topic: PolicyWarning['topic'];
   readonly text: (subject: Subject) => string;
   readonly messages?: number;
+  /** Whether the note exists only while the queue has enough messages. */
+  readonly isByLength?: true;
 }
 
 const ANY: Subject = { names: '', isOne: true, messages: 0 };
@@ -55,6 +57,17 @@ export class PolicyWarningTexts {
       group.names.push(record.name);
       group.messages += note.messages ?? 0;
     }
+  }
+
+  /** The data that is deleted: the number of messages, and a sorted key for each deletion that the lengths of the queues do not decide. */
+  deletions(): { readonly messages: number; readonly others: readonly string[] } {
+    const groups = [...this.#groups].filter(([, { note }]) => note.topic === 'deletion');
+    return {
+      messages: groups.reduce((sum, [, { messages }]) => sum + messages, 0),
+      others: groups
+        .flatMap(([key, { note, names }]) => (note.isByLength ? [] : names.map(name => `${key} ${name}`)))
+        .sort(),
+    };
   }
 
   /** The worst first. */
@@ -117,10 +130,12 @@ const LOSS_NOTES: { readonly [Kind in Loss['kind']]: ((loss: Loss) => Note) | un
       of =>
         `${of.names} ${are(of.isOne)} deleted, with all messages, ${durationText(ms!)} after the last consumer has gone`,
     ),
-  dropped: () =>
-    deletion(
+  dropped: () => ({
+    ...deletion(
       of => `${messagesText(of.messages)} above the new limit ${are(of.messages === 1)} deleted from ${of.names}`,
     ),
+    isByLength: true,
+  }),
   'waiting-letters': () =>
     deletion(({ names }) => `the waiting dead letters of ${names} are deleted if they cannot be sent`),
   'dead-lettered': () =>

@@ -22,6 +22,8 @@ const WAIT_MS = 2_000;
 export interface JobRetryRequest {
   readonly user: string;
   readonly requestId: string;
+  /** From the dry run of a redrive of the dead-letter queue, or of a retry. */
+  readonly shown?: string | undefined;
   readonly state: StateFilter;
   readonly id: string | undefined;
 }
@@ -47,7 +49,7 @@ export class JobRetries {
   async retry(
     access: SessionAccess,
     { vhost, name }: QueueRecord,
-    { user, requestId, state, id }: JobRetryRequest,
+    { user, requestId, state, id, shown }: JobRetryRequest,
   ): Promise<Result<number | undefined>> {
     const { gateway, tasks, redrives } = this.#deps;
     if (state !== 'failed' && !includesRetrying(state))
@@ -58,7 +60,7 @@ export class JobRetries {
     if (gateway.topology.queue(vhost, queue) === undefined) return succeeded(0);
     const jobId = id === undefined ? undefined : await this.#deps.states.jobIdOf(access, vhost, name, id);
     if (jobId?.ok === false) return jobId;
-    const order = { vhost, queue, user, requestId, search: { where: jobId ? { [JOB_ID]: jobId.value } : {} } };
+    const order = { vhost, queue, user, requestId, shown, search: { where: jobId ? { [JOB_ID]: jobId.value } : {} } };
     const started = await (state === 'failed' ? redrives.redrive({ ...order, to: name }) : redrives.retry(order));
     if (!started.ok) {
       // The start may have been refused because another task runs on this queue. If that task is this user's, or ends within `WAIT_MS`,

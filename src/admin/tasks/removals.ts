@@ -9,19 +9,23 @@ import type { ContentsDryRun, QueuesDryRun } from '../../http-api/services.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import type { ClearingKind } from '../../service-definitions/requests/clearing-request.ts';
+import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
+import { ownQueuesIn } from '../../service-definitions/shovel/own-queue.ts';
 import { type AskingDependencies, leaderAnswer } from '../messages/leader-answer.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 
 export interface RemovalsDependencies extends AskingDependencies {
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'version'>;
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'version'>;
   readonly questions: Pick<ClusterQuestions, 'ask' | 'shards'>;
   readonly count: (queues: readonly QueueId[]) => Promise<ReadonlyMap<QueueId, QueueStatistics>>;
 }
 
-/** A virtual host, or one of its exchanges. */
+/** A virtual host, or one of its exchanges or shovels. */
 export interface Container {
   readonly vhost: string;
   readonly exchange?: ExchangeRecord;
+  /** The name of a shovel, whose messages are in the queue that it has created for its source exchange. */
+  readonly shovel?: string;
 }
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
@@ -63,13 +67,15 @@ export class Removals {
   }
 
   /** Counts the messages of the queues, their waiting dead letters, and the messages that exchanges delay. */
-  async ofContainer({ vhost, exchange }: Container): Promise<Result<ContentsDryRun>> {
+  async ofContainer(container: Container): Promise<Result<ContentsDryRun>> {
     const { gateway, questions } = this.#deps;
     const { topology } = gateway;
-    const counted = await this.#count(exchange ? [] : topology.queues(vhost));
+    const { vhost } = container;
+    const { queues, exchanges } = this.#contentsOf(container);
+    const counted = await this.#count(queues);
     if (!counted.ok) return counted;
     let messages = sum(counted.value.map(one => one.ready + one.resting + one.unacked + one.deadLetters));
-    for (const record of exchange ? [exchange] : topology.exchanges(vhost)) {
+    for (const record of exchanges) {
       if (!topology.exchange(vhost, record.name)?.delays) continue;
       for (const shard of questions.shards()) {
         const mark = await leaderAnswer(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
@@ -88,8 +94,22 @@ export class Removals {
     if (!now.ok) return now;
     const { messages } = now.value;
     if (messages <= Number(shown)) return succeeded(undefined);
-    const what = container.exchange ? `exchange '${container.exchange.name}'` : `virtual host '${container.vhost}'`;
+    const { what } = this.#contentsOf(container);
     return failed(moreThanShown(`${what} now has ${messages} to delete instead of ${shown}`));
+  }
+
+  #contentsOf({ vhost, exchange, shovel: name }: Container) {
+    const { topology, parameters } = this.#deps.gateway;
+    if (exchange !== undefined) return { what: `exchange '${exchange.name}'`, queues: [], exchanges: [exchange] };
+    if (name === undefined)
+      return { what: `virtual host '${vhost}'`, queues: topology.queues(vhost), exchanges: topology.exchanges(vhost) };
+    const stored = parameters.get({ vhost, component: SHOVEL, name });
+    const own = stored ? ownQueuesIn({ vhost, name }, stored.value) : [];
+    return {
+      what: `shovel '${name}'`,
+      queues: [...new Set(own.flatMap(one => topology.queue(one.vhost, one.name) ?? []))],
+      exchanges: [],
+    };
   }
 
   /** Returns the numbers in the order of the queues. A queue that was deleted meanwhile has no messages. */

@@ -52,6 +52,12 @@ const REPLAY_FLAGS: Flags = [
     field: 'done_by',
     read: asText,
   },
+  {
+    name: 'all-states',
+    help: 'also jobs that still wait or run, or were cancelled',
+    field: 'all_states',
+    read: () => true,
+  },
   { name: 'to', value: 'QUEUE', help: 'target queue (default: the queue itself)', read: asText },
   {
     name: 'repeat-steps',

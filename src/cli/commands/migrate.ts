@@ -7,6 +7,7 @@ import type { FlagSpec, Given } from '../lib/arguments.ts';
 import { type Command, EXIT_OK, inform, print } from '../lib/command.ts';
 import { JSON_FLAG, OBJECT_FLAG } from '../lib/list-command.ts';
 import { readPassword } from '../lib/passwords.ts';
+import { YES_FLAG } from '../lib/policy-warnings.ts';
 import { type Column, jsonTable, sortRows, textTable } from '../lib/table.ts';
 import { beginMove } from '../migration/begin.ts';
 import { type Move, readMove, type WantedMove } from '../migration/bridges.ts';
@@ -77,7 +78,7 @@ async function begin(given: Given): Promise<number> {
   return withAdmin(given.flags, async client => {
     const begun = wanted === undefined ? succeeded(await begunMove(client)) : await readMove(client);
     const before = begun.ok ? begun.value : undefined;
-    return beginMove(client, await recognised(client, wanted ?? before!, before), new SystemClock());
+    return beginMove(client, await recognised(client, wanted ?? before!, before), new SystemClock(), given.flags);
   });
 }
 
@@ -122,7 +123,7 @@ export const MIGRATE_COMMANDS: readonly Command[] = [
   },
   {
     name: 'migrate begin',
-    flags: [...OTHER_FLAGS, ...CONNECTION_FLAGS],
+    flags: [...OTHER_FLAGS, YES_FLAG, ...CONNECTION_FLAGS],
     help: 'Import the definitions of another broker, and connect its queues with those of this cluster',
     details:
       'Then clients can move one by one, and back: messages go to the side where consumers wait for them. To add new queues, run ' +

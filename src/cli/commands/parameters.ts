@@ -4,6 +4,7 @@ import type { Command } from '../lib/command.ts';
 import { jsonArgument } from '../lib/json-argument.ts';
 import { listCommand, onePage } from '../lib/list-command.ts';
 import { fieldColumns, parametersOf } from '../lib/node-lists.ts';
+import { LOSS_FLAGS } from '../lib/policy-warnings.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 const DETAILS =
@@ -30,7 +31,7 @@ export const PARAMETER_COMMANDS: readonly Command[] = [
   changeCommand({
     name: 'parameters set',
     positionals: [COMPONENT, NAME, VALUE],
-    flags: [IN_VHOST],
+    flags: [IN_VHOST, ...LOSS_FLAGS],
     help: 'Set a parameter of a virtual host; the value is any JSON',
     details: DETAILS,
     change: ({ positionals: [component, name, value], flags }) => ({
@@ -44,7 +45,7 @@ export const PARAMETER_COMMANDS: readonly Command[] = [
   changeCommand({
     name: 'parameters clear',
     positionals: [COMPONENT, NAME],
-    flags: [IN_VHOST],
+    flags: [IN_VHOST, ...LOSS_FLAGS],
     help: 'Remove a parameter of a virtual host',
     change: ({ positionals: [component, name], flags }) => ({
       kind: 'parameter',

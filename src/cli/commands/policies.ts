@@ -13,7 +13,7 @@ import { type Command, complain, EXIT_OK } from '../lib/command.ts';
 import { jsonArgument } from '../lib/json-argument.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { fieldColumns, pagesOf, rowsOf } from '../lib/node-lists.ts';
-import { warnOfPolicies, YES_FLAG } from '../lib/policy-warnings.ts';
+import { agreeToChange, LOSS_FLAGS, reportNoChange } from '../lib/policy-warnings.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 const APPLY_TO = 'queues, classic_queues, quorum_queues, streams, exchanges or all';
@@ -59,8 +59,9 @@ async function runSet({ positionals: [name, pattern, text], flags }: Given, ofOp
   const component = componentOf(ofOperators, isAdditive);
   const value = { pattern: pattern!, priority, 'apply-to': applyTo, definition: parseJson(definition) ?? null };
   return withAdmin(flags, async client => {
-    await warnOfPolicies(client, [{ ...place, component, value: jsonText(value) }], { flags });
-    await sendChange(client, { kind: 'policy', ...place, component, value });
+    const shown = await agreeToChange(client, { ...place, component, value: jsonText(value) }, flags);
+    if (flags.has('dry-run')) return reportNoChange();
+    await sendChange(client, { kind: 'policy', ...place, component, value, shown });
     if (ofOperators) return EXIT_OK;
     const { hasOrdinary, hasAdditive } = await kindsNamed(client, place.vhost, place.name);
     if (hasOrdinary && hasAdditive) tellOfNamesake(place.name, !isAdditive);
@@ -74,8 +75,9 @@ function runClear({ positionals: [name], flags }: Given, ofOperators: boolean): 
     const { hasOrdinary, hasAdditive } = await kindsNamed(client, place.vhost, place.name);
     const isAdditive = !ofOperators && (flags.has('additive') || (hasAdditive && !hasOrdinary));
     const parameter = { ...place, component: componentOf(ofOperators, isAdditive) };
-    await warnOfPolicies(client, [parameter], { flags });
-    await sendChange(client, { kind: 'policy', ...parameter });
+    const shown = await agreeToChange(client, parameter, flags);
+    if (flags.has('dry-run')) return reportNoChange();
+    await sendChange(client, { kind: 'policy', ...parameter, shown });
     if (!ofOperators && hasOrdinary && hasAdditive) tellOfNamesake(place.name, !isAdditive);
     return EXIT_OK;
   });
@@ -107,7 +109,7 @@ export function policyCommands(
         { name: 'PATTERN', count: 'one' },
         { name: 'DEFINITION', count: 'one' },
       ],
-      flags: [...SET_FLAGS, ...ofOthers(SET_ADDITIVE), YES_FLAG, ...CONNECTION_FLAGS],
+      flags: [...SET_FLAGS, ...ofOthers(SET_ADDITIVE), ...LOSS_FLAGS, ...CONNECTION_FLAGS],
       help: ofOperators
         ? 'Set limits that policies and arguments cannot exceed'
         : 'Set limits and other settings for all queues and exchanges whose names match a pattern',
@@ -117,7 +119,7 @@ export function policyCommands(
     {
       name: `${family} clear`,
       positionals: [{ name: 'NAME', count: 'one' }],
-      flags: [IN_VHOST, ...ofOthers(CLEAR_ADDITIVE), YES_FLAG, ...CONNECTION_FLAGS],
+      flags: [IN_VHOST, ...ofOthers(CLEAR_ADDITIVE), ...LOSS_FLAGS, ...CONNECTION_FLAGS],
       help: `Remove one of the ${help}`,
       run: given => runClear(given, ofOperators),
     },

@@ -7,6 +7,7 @@ import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts
 import type { Given } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
+import { agreeToLosses, LOSS_FLAGS, reportNoChange } from '../lib/policy-warnings.ts';
 import { nameInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
@@ -17,12 +18,15 @@ async function declareJobQueue(name: string, flags: Given['flags'], queueArgumen
   if (flags.has('auto-delete')) return complain('a job queue cannot have --auto-delete');
   const body = { settings: flags.has('settings') ? objectIn(flags, 'settings') : undefined, arguments: queueArguments };
   const shown = (value: unknown): string => (value === undefined ? 'default' : toJsonText(value));
+  const path = at('warren/job-queues/:vhost/:queue', vhostIn(flags), name);
   return withAdmin(flags, async client => {
+    const [bound] = await agreeToLosses([await client.api('POST', `${path}/dry-run`, body)], flags);
+    if (flags.has('dry-run')) return reportNoChange();
     const {
       changes,
       kept_settings: kept,
       warnings,
-    } = await client.api('PUT', at('warren/job-queues/:vhost/:queue', vhostIn(flags), name), body);
+    } = await client.api('PUT', `${path}?${bound ? `shown=${bound}` : ''}`, body);
     for (const { setting, from, to } of changes) print(`${setting}: ${shown(from)} -> ${shown(to)}\n`);
     if (kept !== undefined) complain(keptSettingsText(toJsonText(kept)));
     for (const warning of warnings) complain(warning);
@@ -43,7 +47,8 @@ async function declare({ positionals: [name], flags }: Given): Promise<number> {
     return complain(`--type and the argument ${QUEUE_TYPE} name different types`);
   const queueArguments = type === undefined ? given : { ...given, [QUEUE_TYPE]: type };
   if (flags.has('preset')) return declareJobQueue(name!, flags, queueArguments);
-  if (flags.has('settings')) return complain('--settings needs --preset jobs');
+  const needless = ['settings', 'dry-run'].find(option => flags.has(option));
+  if (needless !== undefined) return complain(`--${needless} needs --preset jobs`);
   return sendRequest(flags, 'PUT', path, {
     durable: true,
     auto_delete: flags.has('auto-delete'),
@@ -64,6 +69,7 @@ export const QUEUE_DECLARE_COMMAND: Command = {
     { name: 'type', value: TYPES.join('|'), help: 'type of the queue (default: that of the virtual host)' },
     { name: 'arguments', value: 'JSON', help: 'arguments of the queue: {"x-max-priority":5}' },
     { name: 'auto-delete', help: 'delete the queue when its last consumer has left' },
+    ...LOSS_FLAGS,
     IN_VHOST,
     ...CONNECTION_FLAGS,
   ],

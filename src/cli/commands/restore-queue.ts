@@ -25,13 +25,20 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
   // The digest does not depend on the file, so that two backups of the same data count as one.
   const hash = createHash('sha256').update(JSON.stringify([vhost, name]));
   const gaps: string[] = [];
+  let backedUpAtMs: bigint | undefined;
   const { document, origin } = await checkBackup(backup, request => {
+    backedUpAtMs ??= request.origin?.stateAtMs ?? request.origin?.beganAtMs;
     const isConcerned = request.vhost === '' || (request.vhost === vhost && request.queue === name);
     if (request.gap !== undefined && isConcerned) gaps.push(request.gap.text);
     for (const { position, block } of messagesOf(request)) hash.update(`${position} ${block.length} `).update(block);
   });
   checkHasQueue(backup, (document.queues ?? []) as readonly Named[], { vhost, name });
-  const target = { vhost, queue: to, singleQueue: { digest: hash.digest(), again: flags.has('again') } };
+  const [again, allStates, dryRun] = [flags.has('again'), flags.has('all-states'), flags.has('dry-run')];
+  const target = {
+    vhost,
+    queue: to,
+    singleQueue: { digest: hash.digest(), again, allStates, dryRun, backedUpAtMs: backedUpAtMs ?? 0n },
+  };
   const lives = new NewLives(flags.has('repeat-steps'));
   async function* requests() {
     // The first answer shows that the queue exists.
@@ -42,9 +49,14 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
     }
   }
   return withAdmin(flags, async client => {
-    let [stored, refused, skipped] = [0, 0, 0];
+    let [stored, refused, skipped, leftOut] = [0, 0, 0, 0];
     await withProgress(async show => {
       for await (const answer of client.converse('storeMessages', requests())) {
+        if (answer.leftOut === undefined && (dryRun || !allStates))
+          throw new AdminError(
+            'the node runs an earlier release, which would run finished jobs again; ask another node',
+          );
+        leftOut += Number(answer.leftOut ?? 0);
         stored += Number(answer.messageCount);
         refused += Number(answer.refused);
         skipped += Number(answer.skipped);
@@ -54,13 +66,17 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
       if (!(error instanceof AdminError) || error.code !== status.NOT_FOUND) throw error;
       throw new WrongInput(`${error.message}: declare it first, or name another queue with --to`);
     });
-    print(`${printable(`${countText(stored)} of ${backup.name} restored to queue '${to}'`)}\n`);
+    print(
+      `${printable(`${countText(stored)} of ${backup.name} ${dryRun ? 'would be ' : ''}restored to queue '${to}'`)}\n`,
+    );
     if (skipped > 0)
+      print(`${countText(skipped)} skipped, which an earlier restore has stored; --again repeats them\n`);
+    if (leftOut > 0)
       print(
-        `${countText(skipped)} skipped, which an earlier restore has stored, or whose jobs were cancelled; --again repeats the stored ones\n`,
+        `${countText(leftOut)} left out, whose jobs still wait or run, were cancelled, or have ended since the backup; --all-states includes them\n`,
       );
     printLines([origin]);
-    if (lives.mayLoseSteps && stored > 0) complain(`${STEPS_WARNING}, with --again`);
+    if (lives.mayLoseSteps && stored > 0 && !dryRun) complain(`${STEPS_WARNING}, with --again`);
     reportGaps(backup, gaps);
     if (refused === 0) return gaps.length === 0 ? EXIT_OK : EXIT_PARTLY;
     // The queue remembers a command with --again only by the messages that it has stored.

@@ -37,7 +37,8 @@ const QUEUE = 'queue';
 
 function restore({ positionals: [path], flags }: Given): Promise<number> {
   const queue = flags.get(QUEUE);
-  const needless = queue === undefined ? ['to', 'vhost', 'repeat-steps'].find(name => flags.has(name)) : undefined;
+  const needless =
+    queue === undefined ? ['to', 'vhost', 'repeat-steps', 'all-states'].find(name => flags.has(name)) : undefined;
   if (needless !== undefined) throw new WrongInput(`--${needless} needs --${QUEUE}`);
   return withBackup(path!, backup =>
     queue === undefined ? restoreAll(backup, flags) : restoreQueue(backup, queue, flags),
@@ -46,22 +47,31 @@ function restore({ positionals: [path], flags }: Given): Promise<number> {
 
 async function restoreAll(backup: OpenBackup, flags: Given['flags']): Promise<number> {
   // The whole file is checked before anything is changed.
-  let [messageBytes, hasStates] = [0, false];
+  let [messageBytes, messageCount, hasStates] = [0, 0, false];
   const gaps: string[] = [];
   const { document, origin } = await checkBackup(backup, (request, bytes) => {
     if (request.gap?.isVolatile === false) gaps.push(request.gap.text);
     messageBytes += bytes;
+    messageCount += request.messages.filter(({ continues, gone }) => !continues && !gone).length;
     hasStates ||= hasJobStates(request);
   });
   return withAdmin(flags, async client => {
     const content = await contentOf(client);
     const unfinished = content === undefined ? undefined : await unfinishedRestore(client);
-    if (unfinished !== undefined && flags.has(AGAIN)) await removeAll(client, document);
-    else if (unfinished !== undefined) throw new WrongInput(brokenOff(unfinished));
-    else if (content !== undefined)
+    if (unfinished !== undefined && !flags.has(AGAIN)) throw new WrongInput(brokenOff(unfinished));
+    if (unfinished === undefined && content !== undefined)
       throw new WrongInput(
         `a backup is restored into an empty cluster, and this one has ${content}; nothing was changed. Running clients declare their queues again: stop or block all clients, empty the cluster, and restore before they return`,
       );
+    if (flags.has('dry-run')) {
+      if (unfinished !== undefined)
+        print(
+          `the queues of the backup would first be deleted, with ${countText(await messagesIn(client, document))}\n`,
+        );
+      print(`${countText(messageCount)} and the definitions of ${backup.name} would be restored\n`);
+      return EXIT_OK;
+    }
+    if (unfinished !== undefined) await removeAll(client, document);
     let [messages, refused] = [0, 0];
     const definitions = new OpenImport(client);
     await withProgress(async show => {
@@ -220,6 +230,14 @@ const brokenOff = ({ file, beganAt }: Restore): string =>
   `the restore of ${file} that began at ${beganAt} has not finished, so this cluster has only some of its messages; ` +
   `if it no longer runs, repeat the command with --${AGAIN}, which first deletes the queues and exchanges of the backup with all their messages`;
 
+/** Counts the messages that the queues of the backup have in the cluster. */
+async function messagesIn(client: AdminClient, document: Document): Promise<number> {
+  const keyOf = ({ vhost, name }: Document): string => JSON.stringify([vhost, name]);
+  const restored = new Set(((document.queues ?? []) as readonly Document[]).map(keyOf));
+  const queues = await client.api('GET', 'queues?columns=vhost,name,messages&every-vhost=true');
+  return queues.reduce((sum, queue) => sum + (restored.has(keyOf(queue)) ? (queue.messages ?? 0) : 0), 0);
+}
+
 /** Deletes what the backup contains, as far as it is there. The dead letters come last, because they have no targets then. */
 async function removeAll(client: AdminClient, document: Document): Promise<void> {
   const remove = async (path: string, body?: object): Promise<void> => {
@@ -263,8 +281,13 @@ export const RESTORE_COMMAND: Command = {
     },
     {
       name: AGAIN,
-      help: 'after an interrupted restore: delete its queues and exchanges, and restore all of them; with --queue: skip no message',
+      help: 'after an interrupted restore: delete its queues and exchanges, and restore all of them; with --queue: also store what an earlier restore has stored',
     },
+    {
+      name: 'all-states',
+      help: 'with --queue: also restore jobs that still wait or run, were cancelled, or have ended since the backup',
+    },
+    { name: 'dry-run', help: 'only check the file and the cluster, and count the messages' },
     ...CONNECTION_FLAGS,
   ],
   help: 'Restore a backup into an empty cluster, or the messages of one queue into a running one',

@@ -6,6 +6,7 @@ import type { Command } from '../lib/command.ts';
 import { complain, EXIT_OK, print } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
+import { LOSS_FLAGS } from '../lib/policy-warnings.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 const NAME = { name: 'NAME', count: 'one' } as const;
@@ -19,7 +20,7 @@ const shovelCommand = (word: string, help: string, change: 'pause' | 'resume' | 
   changeCommand({
     name: `shovels ${word}`,
     positionals: [NAME],
-    flags: [IN_VHOST],
+    flags: change === 'delete' ? [IN_VHOST, ...LOSS_FLAGS] : [IN_VHOST],
     help,
     change: ({ positionals: [name], flags }) => ({ kind: 'shovel', vhost: vhostIn(flags), name: name!, change }),
   });

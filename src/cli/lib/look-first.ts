@@ -5,17 +5,17 @@ import {
   filterTexts,
   leftTexts,
   replayWarnings,
-  riskyCount,
+  STAYS,
   statesText,
+  stayTexts,
 } from '../../http-api/dry-runs.ts';
 import { at, type PathTo } from '../../http-api/paths.ts';
 import type { Task } from '../../http-api/services.ts';
 import { assert } from '../../lib/assert.ts';
 import type { AdminClient } from './admin-client.ts';
-import { AdminError } from './admin-error.ts';
 import type { Given } from './arguments.ts';
 import { complain, EXIT_OK, inform, print } from './command.ts';
-import { countDown, isAgreed, mayAsk } from './question.ts';
+import { countDown, mayAsk } from './question.ts';
 import type { Flags } from './request-fields.ts';
 import { numbered, reportTask, startTask } from './task-end.ts';
 import { localTimeText } from './time-flag.ts';
@@ -25,7 +25,7 @@ import { vhostIn } from './vhost-option.ts';
 
 export const LOOK_FLAGS: Flags = [
   { name: 'dry-run', help: 'only show the filter as it is understood, and count the jobs by state' },
-  { name: 'yes', help: 'in a terminal, start at once, without a countdown or a question' },
+  { name: 'yes', help: 'in a terminal, start at once, without a countdown' },
 ];
 
 const DID = { delete: 'deleted', redrive: 'moved', move: 'moved', retry: 'retried', replay: 'replayed' } as const;
@@ -45,7 +45,7 @@ export async function runBulk(client: AdminClient, given: Given, command: BulkCo
   const { flags } = given;
   const { operation, path, ifNone } = command;
   const [isDry, isWatched] = [flags.has('dry-run'), mayAsk(flags)];
-  // A replay always begins with a dry run, even in a script, so that the command can warn of jobs that would run twice.
+  // A replay always begins with a dry run, even in a script, so that the command can tell which jobs it skips.
   const counts = isDry || isWatched || operation === 'replay' ? await lookAt(client, given, command) : undefined;
   const isShown = counts !== undefined && (isDry || (isWatched && counts.messages > 1));
   if (counts !== undefined && (isShown || operation === 'replay')) show(operation, counts, isShown);
@@ -56,10 +56,7 @@ export async function runBulk(client: AdminClient, given: Given, command: BulkCo
     );
     return EXIT_OK;
   }
-  if (operation === 'replay' && riskyCount(counts!) > 0) {
-    if (!(await isAgreed(`Replay ${numbered(counts!.messages)}? [y/N] `, flags)))
-      throw new AdminError('nothing was replayed; --state selects jobs by their state');
-  } else if (isShown) await countDown(`${operation} ${numbered(counts.messages, 'job')}`);
+  if (isShown) await countDown(`${operation} ${numbered(counts.messages, 'job')}`);
   const task = await startTask(client, path, asShown(command.request, counts, operation));
   return reportTask(client, task, flags, DID[operation], { ifNone });
 }
@@ -70,7 +67,10 @@ function show(operation: BulkOperation, counts: Counts, withFilter: boolean): vo
   if (withFilter && conditions) inform(`filter: ${conditions.join('; ') || 'none'}`);
   if (statesText(counts) !== '') inform(`by state: ${statesText(counts)}`);
   // Skipped messages are listed only in the full preview (`withFilter`), because the operation itself reports them when it ends.
-  const left = withFilter ? leftTexts(operation, counts) : [];
+  // The exception are the jobs that a replay skips for their state.
+  const left = withFilter
+    ? leftTexts(operation, counts)
+    : stayTexts({ [STAYS.risky]: counts.stays?.[STAYS.risky] ?? 0 });
   for (const text of [...warnings, ...(operation === 'replay' ? replayWarnings(counts) : []), ...left]) complain(text);
 }
 

@@ -39,9 +39,9 @@ export function isInForeground(): boolean {
   return group === foreground || foreground === '-1';
 }
 
-/** Asks a yes/no question, and returns true for yes, or if the command may not ask. Ctrl-C and the end of the input count as no. */
+/** Asks a yes/no question. `--yes` answers it. Without a terminal the answer is no, as it is for Ctrl-C and the end of the input. */
 export async function isAgreed(question: string, flags: Given['flags']): Promise<boolean> {
-  if (!mayAsk(flags)) return true;
+  if (!mayAsk(flags)) return flags.has('yes');
   const lines = createInterface({ input: process.stdin, output: process.stderr });
   return new Promise(resolve => {
     lines.once('close', () => resolve(false));

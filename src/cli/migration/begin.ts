@@ -1,5 +1,6 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
+import type { Given } from '../lib/arguments.ts';
 import { complain, EXIT_OK, EXIT_PARTLY, printLines } from '../lib/command.ts';
 import { keepMove, putBridge, readMove, type WantedMove } from './bridges.ts';
 import { importHere, importThere, isAnyUncopied, readDefinitions, recordShared } from './definitions.ts';
@@ -13,13 +14,18 @@ import { isMeant, keyOf, queuesText } from './side.ts';
 const RUNNING_MS = 30_000;
 
 /** Copies missing definitions, and creates bridges between the queues of both sides. */
-export async function beginMove(client: AdminClient, wanted: WantedMove, clock: Clock): Promise<number> {
+export async function beginMove(
+  client: AdminClient,
+  wanted: WantedMove,
+  clock: Clock,
+  flags: Given['flags'],
+): Promise<number> {
   const { other, vhost: only } = wanted;
   const problem = await problemWith(client, other, await sidesOf(client, wanted).old.queues());
   if (problem !== undefined) return complain(`${problem}; nothing has been changed`);
   const { own, missing, differences } = await readDefinitions(client, wanted);
   for (const { item, why } of differences) complain(`${item}: ${why}`);
-  const refused = await (wanted.to === 'here' ? importHere(client, missing, own) : importThere(other, missing));
+  const refused = await (wanted.to === 'here' ? importHere(client, missing, own, flags) : importThere(other, missing));
   for (const sentence of refused) complain(sentence);
   await recordShared(client, wanted);
   await keepMove(client, wanted);

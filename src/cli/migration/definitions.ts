@@ -1,4 +1,4 @@
-import { policiesIn } from '../../admin/definitions/definitions.ts';
+import { settingsIn } from '../../admin/definitions/changed-settings.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { definitionParts } from '../../admin/definitions/parts.ts';
 import { longJsonText, parseLongJson } from '../../lib/exact-json.ts';
@@ -6,10 +6,11 @@ import { UPSTREAM } from '../../service-definitions/federation/upstream.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { COPIED_PREFIX } from '../../service-definitions/shovel/move.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
+import type { Given } from '../lib/arguments.ts';
 import { sendChange } from '../lib/change-command.ts';
 import { type ImportedEntry, sendDefinitions } from '../lib/imported-definitions.ts';
 import { rowsOf } from '../lib/node-lists.ts';
-import { WITHOUT_ASKING, warnOfPolicies } from '../lib/policy-warnings.ts';
+import { agreeToImport } from '../lib/policy-warnings.ts';
 import { hasBegun, type Move, type WantedMove } from './bridges.ts';
 import { lackingFeatures } from './lacking-features.ts';
 import { missingDefinitions, sharedMarks } from './missing-definitions.ts';
@@ -72,11 +73,16 @@ export async function recordShared(client: AdminClient, move: WantedMove): Promi
 }
 
 /** Imports definitions into this cluster, which has `own`. Resolves with an error text for each one that is refused. */
-export async function importHere(client: AdminClient, moved: Definitions, own: Definitions): Promise<string[]> {
+export async function importHere(
+  client: AdminClient,
+  moved: Definitions,
+  own: Definitions,
+  flags: Given['flags'],
+): Promise<string[]> {
   const declared = new Set(queuesIn(own).map(queue => `queue ${queueText(queue)}`));
   const missing: string[] = [];
   const parsed = parseDefinitions(moved, { vhost: undefined });
-  if (parsed.ok) await warnOfPolicies(client, policiesIn(parsed.value), { flags: WITHOUT_ASKING, isImport: true });
+  if (parsed.ok) await agreeToImport(client, settingsIn(parsed.value), flags);
   for await (const results of sendDefinitions(client, 'importDefinitions', moved)) {
     // If a queue cannot be imported, its client may have declared it in another form since the last attempt.
     const open = results.filter(({ item, outcome }) => outcome !== 'unsupported' || !declared.has(item));

@@ -1,4 +1,5 @@
-import { isJobSettings, policiesIn } from '../../admin/definitions/definitions.ts';
+import { settingsIn } from '../../admin/definitions/changed-settings.ts';
+import { isJobSettings } from '../../admin/definitions/definitions.ts';
 import type { DefinitionsImporter } from '../../admin/definitions/import.ts';
 import { PART_ENTRIES_MAX } from '../../admin/definitions/parts.ts';
 import type { Management } from '../../admin/management.ts';
@@ -66,7 +67,7 @@ export async function importHarmless(entries: readonly FileEntry[], deps: Loggin
   return results;
 }
 
-/** Returns policies without which the others delete no data, each with what it would delete. */
+/** Returns policies and job settings without which the others delete no data, each with what it would delete. */
 async function deletingPolicies(
   entries: readonly FileEntry[],
   { management }: EntryImportDependencies,
@@ -74,8 +75,8 @@ async function deletingPolicies(
   // A rolling restart soon disconnects the consumers of the other nodes, and their messages return to the queues.
   const previews = management.policyPreviews.afterRequeue();
   const warningsOf = (some: readonly FileEntry[]) =>
-    previews.warningsOfImport(policiesIn(some.map(({ definition }) => definition)));
-  const policies = entries.filter(({ definition }) => policiesIn([definition]).length > 0);
+    previews.warningsOfImport(settingsIn(some.map(({ definition }) => definition)));
+  const policies = entries.filter(({ definition }) => settingsIn([definition]).length > 0);
   const deleting = new Map<FileEntry, string>();
   const harmless: FileEntry[] = [];
   // Few policies delete data, so halves are tried before single ones.

@@ -8,7 +8,8 @@ export const OWN_ROUTES =
   /^(warren|schedules|federation-upstreams)(\/|$)|^queues\/:vhost\/:queue\/(redrive|relocate|parts|rate|turns)$/;
 
 /** The operations that take all messages or jobs that their fields do not exclude, and their dry runs. */
-const BULK = /\/(redrive|move|delete-messages|retry|dry-run|replay)$|^warren\/(delete|purge)-queues\//;
+const BULK =
+  /\/(redrive|move|delete-messages|retry|replay)$|^warren\/queues\/.*\/dry-run$|^warren\/(delete|purge)-queues\//;
 
 const adviceOn = (name: string): string | undefined =>
   name === 'dry_run' ? 'POST warren/queues/VHOST/QUEUE/dry-run counts what an operation would take' : undefined;
@@ -22,6 +23,8 @@ export function checkOwnRequest(
   if (!OWN_ROUTES.test(route)) return;
   const isBulk = BULK.test(route);
   checkQuery(query, QUERY_PARAMETERS[`${method} ${route}`] ?? {});
+  // The parser of definitions checks their fields.
+  if (action.bodyKind === 'definitions') return;
   checkFields(body, isBulk ? { adviceOn, ...action.body! } : action.body, path);
   if (isBulk) checkBulkFields(body);
 }

@@ -50,6 +50,7 @@ const ATTEMPTS: QueryParameters = {
 };
 const PAUSED: QueryParameters = { paused: ['boolean', 'If true, only paused schedules are listed.'] };
 const IMPORT: QueryParameters = {
+  ...SHOWN,
   results: ['boolean', 'Whether the response has a body with the counts, results and warnings of the import.'],
 };
 
@@ -147,10 +148,17 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   },
   'DELETE queues/:vhost/:queue/contents': { ...COUNTED, ...SHOWN },
   'DELETE vhosts/:vhost': SHOWN,
+  'DELETE shovels/vhost/:vhost/:name': SHOWN,
   'DELETE exchanges/:vhost/:exchange': {
     'if-unused': ['boolean', 'Deletes the exchange only if it has no bindings.'],
     ...SHOWN,
   },
+  ...Object.fromEntries(
+    ['policies', 'operator-policies', 'warren/additive-policies', 'parameters/:component'].flatMap(route =>
+      ['PUT', 'DELETE'].map(method => [`${method} ${route}/:vhost/:name`, SHOWN]),
+    ),
+  ),
+  'PUT warren/job-queues/:vhost/:queue': SHOWN,
   'POST definitions': IMPORT,
   'POST definitions/:vhost': IMPORT,
   'POST all-configuration': IMPORT,

@@ -81,7 +81,7 @@ async function shovel({ cluster, id }: Order, destination: object): Promise<() =
   const definition = { 'src-uri': 'amqp://', 'src-queue': id, 'src-prefetch-count': ROOM, ...destination };
   const { code, error } = await runWarren(cluster, 'shovels', 'add', id, JSON.stringify(definition));
   if (code !== 0) throw new Error(error);
-  return () => runWarren(cluster, 'shovels', 'delete', id);
+  return () => runWarren(cluster, 'shovels', 'delete', id, '--yes');
 }
 
 const enterMqtt = (order: Order) =>

@@ -175,7 +175,7 @@ export class Course {
         steps.map(step => ({ ...step, countdown: undefined })),
       );
     else if (isRedrive) await this.#redrive(queue);
-    else await operator.bulk('replay', victim.queue, id, { offsets: [await this.#firstOffset()] });
+    else await operator.bulk('replay', victim.queue, id, { offsets: [await this.#firstOffset()], all_states: true });
     await this.#checkRunning();
   }
 

@@ -122,15 +122,16 @@ export function storeMessages(management: Management) {
         notBeforeMs: notBeforeMs === undefined ? undefined : Number(notBeforeMs),
         arrivedAtMs: arrivedAtMs === undefined ? undefined : Number(arrivedAtMs),
       })),
-      request.singleQueue,
+      request.singleQueue && { ...request.singleQueue, backedUpAtMs: Number(request.singleQueue.backedUpAtMs) },
     );
     if (!result.ok) return { ok: false, error: fromBrokerError(result.error) };
-    const { stored, refused, skipped } = result.value;
+    const { stored, refused, skipped, leftOut } = result.value;
     const answer = {
       messageCount: BigInt(stored),
       refused: BigInt(refused),
       hasJobStates,
       ...(skipped !== undefined && { skipped: BigInt(skipped) }),
+      ...(leftOut !== undefined && { leftOut: BigInt(leftOut) }),
     };
     return { ok: true, value: create(StoreMessagesResponseSchema, answer) };
   };

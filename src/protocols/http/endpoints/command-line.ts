@@ -11,6 +11,8 @@ import { idOf } from '../../../admin/diagnostics/topology-graph.ts';
 import { notClosedText } from '../../../admin/lists/connection-id.ts';
 import type { Management } from '../../../admin/management.ts';
 import { ADMINISTRATOR } from '../../../admin/parameters/agreed-work.ts';
+import { policyChangeOf, type SettingsChange } from '../../../admin/parameters/policy-change.ts';
+import { withinShown } from '../../../admin/parameters/policy-preview.ts';
 import { HASHINGS } from '../../../broker/access/access-records.ts';
 import { type JsonObject, jsonText } from '../../../broker/policies/json-value.ts';
 import {
@@ -19,6 +21,7 @@ import {
   POLICY,
   type PolicyComponent,
 } from '../../../broker/policies/parameter-records.ts';
+import { policyValue } from '../../../broker/policies/policy.ts';
 import type { Result } from '../../../broker/port/broker.ts';
 import { tableToJson } from '../../../broker/records/json-arguments.ts';
 import { failed } from '../../../lib/result.ts';
@@ -104,6 +107,12 @@ const change = <Body>(
   run: (management: Management, body: Body) => Promise<Result<unknown>>,
 ) => ({ check, run });
 
+/** Throws a `Refusal` if the change deletes more than its dry run has shown. */
+async function checkLosses(management: Management, change: SettingsChange | undefined, shown: string | undefined) {
+  if (change !== undefined && shown !== undefined)
+    orRefuse(withinShown(await management.policyPreviews.warningsOf([change]), shown));
+}
+
 const CLEAR = fields({ clear: text });
 const HASH = fields({ hashing: oneOf(...HASHINGS), hash: text });
 const password = (value: unknown, name: string) =>
@@ -146,19 +155,32 @@ const CHANGES = {
   ),
   /** Without a value, the parameter is removed. */
   parameter: change(
-    fields({ vhost: optional(text), component: usually('', text), name, value: optional(text) }),
-    ({ parameters }, { value, ...key }) =>
-      value === undefined ? parameters.clearParameter(key) : parameters.setParameter({ ...key, value }, ADMINISTRATOR),
+    fields({ vhost: optional(text), component: usually('', text), name, value: optional(text), shown }),
+    async (management, { value, shown, ...key }) => {
+      const { parameters } = management;
+      await checkLosses(management, policyChangeOf(key, value), shown);
+      return value === undefined
+        ? parameters.clearParameter(key)
+        : parameters.setParameter({ ...key, value }, ADMINISTRATOR);
+    },
   ),
   /** Without a value, the policy is removed. */
   policy: change(
-    fields({ vhost, component: oneOf(POLICY, ADDITIVE_POLICY, OPERATOR_POLICY), name, value: optional(object) }),
-    ({ parameters }, { value, ...key }) =>
-      value === undefined ? parameters.clear(key) : parameters.setPolicy(key.component, key, value as JsonObject),
+    fields({ vhost, component: oneOf(POLICY, ADDITIVE_POLICY, OPERATOR_POLICY), name, value: optional(object), shown }),
+    async (management, { value, shown, ...key }) => {
+      const { parameters } = management;
+      await checkLosses(management, { ...key, value: value && policyValue(value as JsonObject) }, shown);
+      return value === undefined
+        ? parameters.clear(key)
+        : parameters.setPolicy(key.component, key, value as JsonObject);
+    },
   ),
   shovel: change(
-    fields({ vhost, name, change: oneOf('pause', 'resume', 'delete') }),
-    ({ shovels }, { change, ...place }) => shovels[change](place, ADMINISTRATOR),
+    fields({ vhost, name, change: oneOf('pause', 'resume', 'delete'), shown }),
+    async ({ shovels, removals }, { change, shown, ...place }) => {
+      const checked = await removals.checkContainer({ vhost: place.vhost, shovel: place.name }, shown);
+      return checked.ok ? shovels[change](place, ADMINISTRATOR) : checked;
+    },
   ),
   'close-connection': change(fields({ id: text, reason: usually('', text) }), async (management, { id, reason }) => {
     const outcome = await management.closeConnection(id, reason);

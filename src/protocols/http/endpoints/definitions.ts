@@ -1,4 +1,6 @@
+import type { DefinitionsImporter } from '../../../admin/definitions/import.ts';
 import { DefinitionsReader } from '../../../admin/definitions/reader.ts';
+import { withinShown } from '../../../admin/parameters/policy-preview.ts';
 import type { ImportResult } from '../../../http-api/settings.ts';
 import type { DefinitionsBody } from '../requests/body.ts';
 import { orRefuse } from '../requests/broker-session.ts';
@@ -6,6 +8,7 @@ import { declared } from '../requests/declared.ts';
 import { action, type Call, type HttpResponse, NO_CONTENT, ok, withWarnings } from '../requests/endpoint.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
+import { lossesJson } from './policies.ts';
 
 /** The maximum number of entries in an error or warning, because thousands may be wrong. */
 const NAMED_MAX = 20;
@@ -27,33 +30,62 @@ const exportDefinitions = action('administrator', async (call: Call) => {
   return { status: 200, body: pieces, headers };
 });
 
+/** Reads the document of a request, and finds what its policies and settings would take away. */
+async function readImport(call: Call) {
+  const { definitions, policyPreviews } = call.management;
+  const { documents, redirect } = await uploaded(call);
+  if (documents === undefined) throw badRequest('failed_to_parse_json');
+  const [parts, vhost] = [[...documents], onlyVhost(call)];
+  return {
+    parts,
+    vhost,
+    redirect,
+    losses: await policyPreviews.warningsOfImport(await definitions.settingsIn(parts, vhost)),
+  };
+}
+
+/** Gives the parts to an importer, and returns the number of each outcome, and the results that have a detail. */
+async function outcomesOf(
+  { management }: Call,
+  parts: readonly string[],
+  vhost: string | undefined,
+  importer: DefinitionsImporter,
+) {
+  const counts: Record<string, number> = {};
+  const results: ImportResult[] = [];
+  for (const document of parts) {
+    for (const result of orRefuse(await management.definitions.import(document, vhost, importer))) {
+      counts[result.outcome] = (counts[result.outcome] ?? 0) + 1;
+      if (result.detail !== '') results.push(result);
+    }
+  }
+  return { counts, results };
+}
+
+const dryRun = action('administrator', async (call: Call) => {
+  const { parts, vhost, losses } = await readImport(call);
+  return ok({
+    ...(await outcomesOf(call, parts, vhost, call.management.definitions.newCheck())),
+    ...lossesJson(losses),
+  });
+});
+
 /**
  * Imports a document. Unsupported entries are skipped and logged, as RabbitMQ skips unknown ones. Tools expect an answer without a body.
  * With `results`, the answer lists the entries that have a warning, such as users whose password has changed.
  */
 const importDefinitions = action('administrator', async (call: Call) => {
   const { management, logger } = call;
-  const { documents, redirect } = await uploaded(call);
-  if (documents === undefined) throw badRequest('failed_to_parse_json');
-  const vhost = onlyVhost(call);
+  const { parts, vhost, redirect, losses } = await readImport(call);
+  const ofPolicies = orRefuse(withinShown(losses, call.query.shown));
   const importer = management.definitions.newImport();
-  const passedOver: string[] = [];
-  const failed: string[] = [];
-  const counts: Record<string, number> = {};
-  const results: ImportResult[] = [];
-  const parts = [...documents];
-  const ofPolicies = await management.policyPreviews.warningsOfImport(
-    await management.definitions.policiesIn(parts, vhost),
-  );
-  for (const document of parts) {
-    for (const result of orRefuse(await management.definitions.import(document, vhost, importer))) {
-      const { item, outcome, detail } = result;
-      counts[outcome] = (counts[outcome] ?? 0) + 1;
-      if (detail !== '') results.push(result);
-      const named = outcome === 'failed' ? failed : SKIPPED.includes(outcome) ? passedOver : undefined;
-      if (named !== undefined && named.length < NAMED_MAX) named.push(`${item}: ${detail}`);
-    }
-  }
+  const { counts, results } = await outcomesOf(call, parts, vhost, importer);
+  const named = (outcomes: typeof SKIPPED): string[] =>
+    results
+      .filter(({ outcome }) => outcomes.includes(outcome))
+      .slice(0, NAMED_MAX)
+      .map(({ item, detail }) => `${item}: ${detail}`);
+  const [passedOver, failed] = [named(SKIPPED), named(['failed'])];
   if (passedOver.length > 0) logger.warn({ passedOver }, 'some definitions were not imported over HTTP');
   if (failed.length > 0) throw badRequest(failed.join('; '));
   const warnings = await deadLettersNowhere(call, vhost);
@@ -101,7 +133,15 @@ const definitions = {
   POST: { ...importDefinitions, bodyKind: 'definitions' },
 } as const;
 
+const dryRuns = {
+  about:
+    '[Shows the results](reference/http-api.md#dry-runs) that an import would have, and the data that it would delete',
+  POST: { ...dryRun, bodyKind: 'definitions' },
+} as const;
+
 export const DEFINITIONS = declared({
+  '/warren/definitions/dry-run': dryRuns,
+  '/warren/definitions/:vhost/dry-run': dryRuns,
   '/definitions': definitions,
   '/definitions/:vhost': definitions,
   '/all-configuration': definitions,

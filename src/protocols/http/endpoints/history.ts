@@ -69,20 +69,24 @@ const replay = action(
     const { vhost, name: queue } = readableQueue(call);
     const { to, rate, dry_run: isDry, after: from } = body;
     const messages = keptOrder(body);
+    const choice = { vhost, queue, messages, allStates: body.all_states, shown: body.shown };
     if (isDry) {
-      const { found, states, statesAtMs, undecided, attempts, inexact, hasDeadLetters, next } = orRefuse(
-        await management.replays.dryRun({ vhost, queue, messages }, from),
-      );
+      const { found, states, statesAtMs, undecided, attempts, skipped, inexact, hasDeadLetters, shown, next } =
+        orRefuse(await management.replays.dryRun(choice, from));
       const details = {
         filter: {
           ...searchJson({ ...messages, afterMs: messages.sinceMs, beforeMs: messages.untilMs }),
           states: body.states && [...new Set(body.states.map(state => STATE_NAMES[state] ?? state))],
         },
-        stays: attempts ? { [STAYS.attempt]: attempts } : undefined,
+        stays:
+          attempts || skipped
+            ? { ...(attempts && { [STAYS.attempt]: attempts }), ...(skipped && { [STAYS.risky]: skipped }) }
+            : undefined,
         dead_letters: hasDeadLetters || undefined,
       };
       return ok({
         messages: found,
+        shown,
         ...(body.details && details),
         states: states && Object.keys(states).length > 0 ? countsByName(states) : undefined,
         states_at: statesAtMs,
@@ -95,7 +99,7 @@ const replay = action(
     const access = management.accessOf(caller.identity, vhost);
     const refused: BrokerError | undefined = access.store(to ?? queue);
     if (refused !== undefined) throw refusalOf(refused);
-    const order = { vhost, queue, to, user: caller.user, messages, rate, repeatsSteps: body.repeat_steps };
+    const order = { ...choice, to, user: caller.user, rate, repeatsSteps: body.repeat_steps };
     return begun(call, orRefuse(await management.replays.start(order)));
   },
   fields({
@@ -103,6 +107,8 @@ const replay = action(
     to: optional(text),
     rate: optional(whole(1, 1_000_000)),
     repeat_steps: optional(flag),
+    all_states: optional(flag),
+    shown: optional(text),
     dry_run: usually(false, flag),
     details: usually(false, flag),
     after: optional(whole(0)),

@@ -22,6 +22,7 @@ import { answerList } from '../requests/list-answer.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { compareNames, vhostOf, visible } from '../requests/vhost-scope.ts';
 import { limitsOfVhost, setLimitsOfVhost } from './limits.ts';
+import { warningsAsShown } from './policies.ts';
 
 interface VhostParameter extends Parameter {
   readonly vhost: string;
@@ -133,10 +134,10 @@ function keyToChange(call: Call): ParameterKey {
   return key;
 }
 
-/** What the change takes away, if the parameter is a policy. Without a value, it is removed. */
-async function policyWarnings({ management }: Call, key: ParameterKey, value?: string): Promise<readonly string[]> {
+/** What the change takes away, if the parameter is a policy or the settings of a job queue. Without a value, it is removed. */
+async function policyWarnings(call: Call, key: ParameterKey, value?: string): Promise<readonly string[]> {
   const change = policyChangeOf(key, value);
-  return change === undefined ? [] : (await management.policyPreviews.warningsOf([change])).warnings;
+  return change === undefined ? [] : warningsAsShown(call, change);
 }
 
 const setParameter = action(
@@ -166,6 +167,9 @@ const setParameter = action(
 const clearParameter = action('policymaker', async (call: Call) => {
   const parameter = await findParameter(call, keyToChange(call));
   const warnings = await policyWarnings(call, parameter);
+  const { vhost, component, name } = parameter;
+  if (vhost !== undefined && component === SHOVEL)
+    orRefuse(await call.management.removals.checkContainer({ vhost, shovel: name }, call.query.shown));
   if (isLimits(parameter)) await setLimitsOfVhost(call, {});
   else orRefuse(await call.management.parameters.clear(parameter));
   return withWarnings(NO_CONTENT, warnings);

@@ -1,8 +1,10 @@
 import type { PolicyRow } from '../../../admin/parameters/parameter-administration.ts';
-import type { PolicyPreview } from '../../../admin/parameters/policy-preview.ts';
+import type { SettingsChange } from '../../../admin/parameters/policy-change.ts';
+import { type PolicyPreview, type PolicyWarnings, withinShown } from '../../../admin/parameters/policy-preview.ts';
 import type { JsonObject as PolicyFields } from '../../../broker/policies/json-value.ts';
 import {
   ADDITIVE_POLICY,
+  JOB_SETTINGS,
   OPERATOR_POLICY,
   POLICY,
   type PolicyComponent,
@@ -37,8 +39,23 @@ const policyBody = fields({
 const givenIn = (body: object): PolicyFields =>
   Object.fromEntries(Object.entries(body).filter(([, value]) => value !== undefined));
 
-const previewJson = ({ first, losses, remarks, ...counts }: PolicyPreview) => ({
+export const lossesJson = ({ warnings, deletesData, messages, shown }: PolicyWarnings) => ({
+  warnings,
+  deletes_data: deletesData,
+  messages,
+  shown,
+});
+
+/** Returns the warnings about a change. Throws a `Refusal` if it deletes more than `shown` in the query allows. */
+export const warningsAsShown = async (
+  { management, query }: Call,
+  change: SettingsChange,
+): Promise<readonly string[]> =>
+  orRefuse(withinShown(await management.policyPreviews.warningsOf([change]), query.shown)).warnings;
+
+const previewJson = ({ first, losses, remarks, deletesData, ...counts }: PolicyPreview) => ({
   ...counts,
+  deletes_data: deletesData,
   remarks: remarks.length === 0 ? undefined : remarks,
   losses,
   first: first.map(({ queue, policyBefore, changes, losses: ownLosses, surplus: own }) => ({
@@ -101,9 +118,9 @@ function policyEndpoints(component: PolicyComponent, writer: Tag) {
         writer,
         async call => {
           const key = { vhost: vhostOf(call), name: call.path.name! };
-          const { parameters, policyPreviews } = call.management;
+          const { parameters } = call.management;
           const given = givenIn(call.body);
-          const { warnings } = await policyPreviews.warningsOf([{ ...key, component, value: policyValue(given) }]);
+          const warnings = await warningsAsShown(call, { ...key, component, value: policyValue(given) });
           const isThere = parameters.get({ ...key, component }) !== undefined;
           const own = orRefuse(await parameters.setPolicy(component, key, given, setterOf(call)));
           return stored(isThere, [...warnings, ...own]);
@@ -112,7 +129,7 @@ function policyEndpoints(component: PolicyComponent, writer: Tag) {
       ),
       DELETE: action(writer, async (call: Call) => {
         const { vhost, name } = find(call);
-        const { warnings } = await call.management.policyPreviews.warningsOf([{ vhost, name, component }]);
+        const warnings = await warningsAsShown(call, { vhost, name, component });
         orRefuse(await call.management.parameters.clear({ vhost, name, component }));
         return withWarnings(NO_CONTENT, warnings);
       }),
@@ -122,21 +139,20 @@ function policyEndpoints(component: PolicyComponent, writer: Tag) {
 
 const changeBody = fields({
   vhost: text,
-  component: oneOf(POLICY, ADDITIVE_POLICY, OPERATOR_POLICY),
+  component: oneOf(POLICY, ADDITIVE_POLICY, OPERATOR_POLICY, JOB_SETTINGS),
   name: text,
   value: optional(text),
+  is_declared: optional(flag),
 });
 
 const listWarnings = action(
   'administrator',
   async ({ body, management: { policyPreviews } }) => {
-    const found = body.is_import
-      ? policyPreviews.warningsOfImport(body.changes)
-      : policyPreviews.warningsOf(body.changes);
-    const { warnings, deletesData } = await found;
-    return ok({ warnings, deletes_data: deletesData });
+    const changes = body.changes.map(({ is_declared: isDeclared, ...change }) => ({ ...change, isDeclared }));
+    const found = body.is_import ? policyPreviews.warningsOfImport(changes) : policyPreviews.warningsOf(changes);
+    return ok(lossesJson(orRefuse(withinShown(await found, body.shown))));
   },
-  fields({ changes: listOf(changeBody), is_import: usually(false, flag) }),
+  fields({ changes: listOf(changeBody), is_import: usually(false, flag), shown: optional(text) }),
 );
 
 const usual = policyEndpoints(POLICY, 'policymaker');
@@ -146,7 +162,7 @@ const ofOperators = policyEndpoints(OPERATOR_POLICY, 'administrator');
 export const POLICIES = declared({
   '/warren/policy-warnings': {
     about:
-      'Returns the [warnings](operate/policies.md#warnings) that changes of several policies would cause; each change has the new `value` as a JSON string, or none for a removal',
+      'Returns the [warnings](operate/policies.md#warnings) that changes of several policies or job settings would cause; each change has the new `value` as a JSON string, or none for a removal',
     POST: listWarnings,
   },
   '/warren/policies/:vhost/:name/preview': usual.preview,

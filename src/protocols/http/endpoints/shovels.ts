@@ -104,6 +104,21 @@ const secret = action(
 
 const resume = changeWork('shovels', 'resume');
 
+function shovelIn(call: Call) {
+  const { vhost, name } = findWork(call, 'shovels');
+  return { vhost, shovel: name };
+}
+
+const deletion = changeWork('shovels', 'delete');
+const deleteShovel = action(deletion.tag, async (call: Call<never>) => {
+  orRefuse(await call.management.removals.checkContainer(shovelIn(call), call.query.shown));
+  return deletion.run(call);
+});
+
+const previewRemoval = action(deletion.tag, async (call: Call) =>
+  ok(orRefuse(await call.management.removals.ofContainer(shovelIn(call)))),
+);
+
 const allShovels = { about: 'Lists the [shovels](operate/shovels.md) and their states', GET: listShovels };
 
 export const SHOVELS = declared({
@@ -112,7 +127,12 @@ export const SHOVELS = declared({
   '/shovels/vhost/:vhost/:name': {
     about: '`GET` returns a shovel, `DELETE` deletes it',
     GET: oneShovel,
-    DELETE: changeWork('shovels', 'delete'),
+    DELETE: deleteShovel,
+  },
+  '/warren/shovels/:vhost/:name/removal': {
+    about:
+      '[Counts the messages](reference/http-api.md#dry-runs) that would be deleted with the queue that a shovel has created',
+    GET: previewRemoval,
   },
   '/shovels/vhost/:vhost/:name/restart': { about: 'Restarts a shovel', DELETE: resume },
   '/shovels/vhost/:vhost/:name/pause': {

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { PolicyChange } from '../../../../src/admin/parameters/policy-change.ts';
-import { PolicyPreviews } from '../../../../src/admin/parameters/policy-preview.ts';
+import { PolicyPreviews, withinShown } from '../../../../src/admin/parameters/policy-preview.ts';
 import { tableFromJson } from '../../../../src/broker/records/json-arguments.ts';
 import { type LocalManagement, localManagement } from '../../../harness/broker/management.ts';
 import { declareQueueIn } from '../../../harness/broker/metadata.ts';
@@ -28,7 +28,7 @@ const warnings = async (...changes: PolicyChange[]) => (await told(...changes)).
 
 it('names the data and the settings that a displaced policy takes with it', async () => {
   set('tasks', { track: '7D', 'history-max-age': '7D', 'dead-letter-exchange': 'failed' });
-  expect(await told(change('deploys', { 'release-start': 5 }))).toEqual({
+  expect(await told(change('deploys', { 'release-start': 5 }))).toMatchObject({
     deletesData: true,
     warnings: [
       "the history of queue 'jobs' is deleted",
@@ -37,7 +37,10 @@ it('names the data and the settings that a displaced policy takes with it', asyn
       `queue 'jobs' loses track, history-max-age and dead-letter-exchange of policy 'tasks', which policy 'deploys' displaces; ${ADD_INSTEAD}`,
     ],
   });
-  expect(await told(change('deploys', { 'release-start': 5 }, ADDITIVE))).toEqual({ deletesData: false, warnings: [] });
+  expect(await told(change('deploys', { 'release-start': 5 }, ADDITIVE))).toMatchObject({
+    deletesData: false,
+    warnings: [],
+  });
 });
 
 it.each(['policy', 'additive_policy', 'operator_policy'] as const)(
@@ -72,7 +75,7 @@ it.each([
   ],
 ])('names the data that is deleted if %j becomes %j', async (before, after, warning) => {
   set('p', before);
-  expect(await told(change('p', after))).toEqual({ deletesData: true, warnings: [warning] });
+  expect(await told(change('p', after))).toMatchObject({ deletesData: true, warnings: [warning] });
 });
 
 it('warns of a lower limit also if the length of the queue is unknown', async () => {
@@ -84,7 +87,7 @@ it('warns of a lower limit also if the length of the queue is unknown', async ()
     clock: gateway.clock,
     nextTurn: async () => {},
   });
-  expect(await previews.warningsOf([change('p', { 'max-length': 5 })])).toEqual({
+  expect(await previews.warningsOf([change('p', { 'max-length': 5 })])).toMatchObject({
     deletesData: true,
     warnings: [expect.stringMatching(/^messages above the new limit may be deleted from queue 'jobs'/)],
   });
@@ -167,4 +170,34 @@ it('names data that is deleted between two policies of an import in any order', 
     meanwhile("the job states of queue 'jobs' are deleted"),
     meanwhile("rejected and expired messages of queue 'jobs' are lost"),
   ]);
+});
+
+it('refuses a change that deletes more messages or other data than was shown, but not one that deletes less', async () => {
+  const harmless = await told(change('p', { 'max-length': 5 }));
+  set('p', { 'history-max-age': '7D' });
+  const history = await told(removal('p'));
+  const [one, two] = [1, 2].map(messages => ({ ...harmless, messages, shown: `${messages}-` })) as [
+    typeof harmless,
+    typeof harmless,
+  ];
+  const pairs = [
+    [history, harmless],
+    [two, one],
+    [history, history],
+    [harmless, history],
+    [one, two],
+  ] as const;
+  expect(pairs.map(([now, before]) => withinShown(now, before.shown).ok)).toEqual([false, false, true, true, true]);
+  expect(withinShown(harmless, 'undefined')).toMatchObject({ error: { code: 'invalid' } });
+});
+
+it('names what new settings of a job queue delete, except for those that a declaration keeps', async () => {
+  const key = { vhost: '/', component: 'job-settings', name: 'jobs' } as const;
+  local.gateway.parameters.apply({ kind: 'set-parameter', ...key, value: '{"track":"7D"}' });
+  const deleted = async (isDeclared: boolean) =>
+    (await local.management.policyPreviews.warningsOf([{ ...key, value: '{}', isDeclared }])).warnings.filter(text =>
+      text.includes('deleted'),
+    );
+  expect(await deleted(true)).toEqual([]);
+  expect(await deleted(false)).toEqual(["the job states of queue 'jobs' are deleted beyond their new limit"]);
 });

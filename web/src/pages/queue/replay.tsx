@@ -1,6 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import {
   addedCounts,
+  type Counts,
   leftTexts,
   RISKY_STATES,
   replayWarnings,
@@ -10,7 +11,7 @@ import {
 import type { Message } from '../../../../src/http-api/messages.ts';
 import type { Path } from '../../../../src/http-api/paths.ts';
 import type { QueueRow } from '../../../../src/http-api/queues.ts';
-import type { ReplayCount } from '../../../../src/http-api/services.ts';
+
 import { api, at, textOf } from '../../lib/api.ts';
 import { count, dateTime, plural } from '../../lib/format.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
@@ -31,7 +32,7 @@ interface ReplayProps {
 
 /** The matching messages, counted while the dialog is open. */
 function useCounts(path: Path<'warren/queues/:vhost/:queue/replay'>, kept: Kept) {
-  const [counted, setCounted] = useState<{ counts: ReplayCount; isAll: boolean; problem?: string }>({
+  const [counted, setCounted] = useState<{ counts: Counts; isAll: boolean; problem?: string }>({
     counts: { messages: 0 },
     isAll: false,
   });
@@ -40,7 +41,7 @@ function useCounts(path: Path<'warren/queues/:vhost/:queue/replay'>, kept: Kept)
     const countAll = async (): Promise<void> => {
       let [counts, after] = [counted.counts, undefined as number | undefined];
       do {
-        const order = { ...kept, dry_run: true, details: true, after, states_at: counts.states_at };
+        const order = { ...kept, dry_run: true, details: true, after, all_states: true, shown: counts.shown };
         const part = await api('POST', path, order, abort.signal);
         if ('id' in part) throw new Error('The node has started the replay.');
         counts = addedCounts(counts, part);
@@ -86,9 +87,9 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
     .map(({ position, job_id: id, job_name: name }) => ({ position, ...(id && { id }), ...(name && { name }) }));
   const run = async (): Promise<void> => {
     const order = { to: to === '' ? undefined : to, rate: rate === '' ? undefined : Number(rate) };
-    // The jobs that this dialog leaves out may be done when the replay reaches them.
-    const safe = { without_states: RISKY_STATES, states_at: counts.states_at };
-    await startTask(path, { ...kept, ...order, ...(!areRiskyWanted && !isStream && safe) });
+    // The node skips these jobs by default, but not if the search names their states.
+    const choice = areRiskyWanted || isStream ? { all_states: true } : { without_states: RISKY_STATES };
+    await startTask(path, { ...kept, ...order, ...choice, shown: counts.shown });
     onDone();
   };
   const { offsets, since, until, states, without_polls: _, ...search } = kept;
