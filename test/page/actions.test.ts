@@ -519,7 +519,7 @@ describe('lists and policies', () => {
     await page.getByLabel('Add a setting').selectOption('x-max-length');
     await page.getByLabel(/^Maximum length$/).fill('10');
     const preview = page.getByRole('region', { name: 'Effect' });
-    await preview.getByText('40 messages would be deleted now').waitFor();
+    await page.getByText('40 messages would be deleted now').waitFor();
     await preview.getByText('cheap.one · Maximum length: not set → 10 messages').waitFor();
     expect(await test.ready('cheap.one')).toBe(50);
     await press(page, 'Create');

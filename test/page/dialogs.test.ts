@@ -67,7 +67,7 @@ describe('with messages that arrive while the dialog is open,', () => {
     await shown(page, 'No messages, no consumers.');
     await publish('growing', 30);
     await press(page, 'Delete the queue');
-    await shown(page, 'Nothing was changed');
+    await shown(page, 'now has 30 to delete instead of 0; nothing was changed');
     await shown(page, '30 messages will be deleted.');
     expect(await test.ready('growing')).toBe(30);
     // A queue that never stops growing can be deleted, too.
@@ -157,6 +157,45 @@ describe('with messages that arrive while the dialog is open,', () => {
     expect([await test.ready('left'), await test.ready('right')]).toEqual([3, 1]);
   });
 
+  it('the removal of a shovel with a queue of its own is refused', async () => {
+    await put('exchanges/%2F/events', { type: 'fanout', durable: true });
+    const value = { 'src-uri': 'amqp://', 'src-exchange': 'events', 'dest-uri': 'amqp://', 'dest-queue': 'copies' };
+    await put('parameters/shovel/%2F/copier', { value });
+    const status = () => test.http.get('/api/shovels/vhost/%2F/copier');
+    await expect.poll(status).toMatchObject({ state: 'running' });
+    await put('shovels/vhost/%2F/copier/pause');
+    await expect.poll(() => test.http.get('/api/consumers/%2F')).toEqual([]);
+    const page = await test.open('/shovels');
+    await page.getByRole('row', { name: 'copier' }).getByRole('button', { name: 'Remove…' }).click();
+    await page.getByRole('button', { name: 'Remove', exact: true }).click({ trial: true });
+    await test.asClient(channel => {
+      channel.publish('events', '', Buffer.from('{}'));
+      return channel.waitForConfirms();
+    });
+    await press(page, 'Remove');
+    await shown(page, '1 message will be deleted.');
+    await press(page, 'Remove');
+    await page.getByText('Removed the shovel copier.').waitFor();
+  });
+
+  it('a replay leaves them', async () => {
+    await test.asClient(channel => channel.assertQueue('past', { arguments: { 'x-history-max-age': '1h' } }));
+    const pass = (count: number) =>
+      test.asClient(async channel => {
+        for (let i = 0; i < count; i++) channel.sendToQueue('past', Buffer.from('{}'));
+        await channel.waitForConfirms();
+        await channel.purgeQueue('past');
+      });
+    await pass(2);
+    const page = await test.open('/queues/%2F/past?tab=history');
+    await press(page, 'Replay all 2…');
+    await page.getByRole('button', { name: 'Replay 2', exact: true }).waitFor();
+    await pass(3);
+    await press(page, 'Replay 2');
+    await page.getByRole('region', { name: 'Bulk operations' }).getByText('2 of 2').waitFor();
+    expect(await test.ready('past')).toBe(2);
+  });
+
   it('the deletion of all failed jobs leaves them', async () => {
     const bills = await warren.jobs<number>('bills');
     bills.work(() => {
@@ -177,7 +216,65 @@ describe('with messages that arrive while the dialog is open,', () => {
   });
 });
 
+describe('a policy', () => {
+  it('has its loss beside the button, however long the form is, and deletes no more', async () => {
+    await publish('capped', 10);
+    const page = await test.open('/policies');
+    await page.getByRole('button', { name: 'New…' }).first().click();
+    await page.getByLabel('Name').fill('cap');
+    await page.getByLabel('Pattern').fill('^capped$');
+    for (const [setting, label, value] of [
+      ['x-message-ttl', /^Message TTL/, '3600'],
+      ['x-max-length-bytes', /bytes/, '1000000'],
+      ['x-max-length', /^Maximum length$/, '2'],
+    ] as const) {
+      await page.getByLabel('Add a setting').selectOption(setting);
+      await page.getByRole('spinbutton', { name: label }).fill(value);
+    }
+    const loss = page.getByText('8 messages would be deleted now.');
+    await loss.waitFor();
+    await page.getByRole('dialog').evaluate(dialog => dialog.scrollTo(0, 0));
+    const [text, button] = [await loss.boundingBox(), await page.getByRole('button', { name: 'Create' }).boundingBox()];
+    expect(button!.y + button!.height).toBeLessThan(800);
+    expect(text!.y + text!.height).toBeLessThan(button!.y);
+    expect(button!.y - text!.y).toBeLessThan(150);
+    await publish('capped', 5);
+    await press(page, 'Create');
+    await shown(page, '13 messages would be deleted now.');
+    expect(await test.ready('capped')).toBe(15);
+    await press(page, 'Create');
+    await expect.poll(() => test.ready('capped')).toBe(2);
+  });
+
+  it('is not put back by Undo if it would delete messages', async () => {
+    await publish('freed', 0);
+    await put('policies/%2F/narrow', { pattern: '^freed$', definition: { 'max-length': 2 } });
+    const page = await test.open('/policies');
+    await page.getByRole('row', { name: 'narrow' }).getByRole('button', { name: 'Remove…' }).click();
+    await press(page, 'Remove');
+    await page.getByText('Removed the policy narrow.').waitFor();
+    await publish('freed', 5);
+    await press(page, 'Undo');
+    await page.getByText('was not put back: it would delete 3 messages now').waitFor();
+    expect(await test.ready('freed')).toBe(5);
+  });
+});
+
 describe('an import', () => {
+  it('warns first of the messages that its policies delete, and deletes no more', async () => {
+    await publish('trimmed', 10);
+    const page = await test.open('/definitions');
+    const policy = { vhost: '/', name: 'trim', pattern: '^trimmed$', definition: { 'max-length': 2 } };
+    await upload(page, 'trim.json', { policies: [policy] });
+    await shown(page, /\b8 messages/);
+    await publish('trimmed', 1);
+    await press(page, 'Import');
+    await shown(page, 'Check the new numbers');
+    expect(await test.ready('trimmed')).toBe(11);
+    await press(page, 'Import');
+    await expect.poll(() => test.ready('trimmed')).toBe(2);
+  });
+
   it('names its target, which is the cluster for the file of a cluster, whichever virtual host was chosen', async () => {
     await put('vhosts/chosen');
     const page = await test.open('/queues');

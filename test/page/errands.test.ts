@@ -279,8 +279,7 @@ it('limits all queues of a kind, and says before what that costs', async () => {
   await page.getByLabel('Pattern').fill('^tmp\\.');
   await page.getByLabel('Add a setting').selectOption('x-max-length');
   await page.getByLabel(/^Maximum length$/).fill('10');
-  const preview = page.getByRole('region', { name: 'Effect' });
-  await preview.getByText('40 messages would be deleted now').waitFor();
+  await page.getByText('40 messages would be deleted now').waitFor();
   await page.getByRole('button', { name: 'Create' }).click();
   await eventually('the limit', async () => (await test.ready('tmp.a')) + (await test.ready('tmp.b')) === 20);
   expect(await test.ready('kept')).toBe(30);
@@ -365,7 +364,7 @@ describe('policies', () => {
     await page.getByLabel('Queue expiry (seconds)').waitFor();
     await page.keyboard.type('5');
     const preview = page.getByRole('region', { name: 'Effect' });
-    await preview.getByText('1 queue with 30 messages would be deleted after 5 s without use.').waitFor();
+    await page.getByText('1 queue with 30 messages would be deleted after 5 s without use.').waitFor();
     await preview.getByText('Queue expiry: not set → 5 s').waitFor();
     await page.getByRole('button', { name: 'Create' }).click();
     await page.getByText('A policy called taken exists already. Nothing was changed.').waitFor();

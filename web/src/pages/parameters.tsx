@@ -9,8 +9,10 @@ import { ParameterRemoval } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 
+/** Components whose changes can delete data. Their own pages show a dry run first. */
+const WITH_DRY_RUN = ['operator_policy', 'additive_policy', 'job-settings'];
 /** Components that have pages of their own. */
-const ELSEWHERE = ['operator_policy', 'vhost-limits', 'schedule', 'shovel'];
+const ELSEWHERE = [...WITH_DRY_RUN, 'vhost-limits', 'schedule', 'shovel'];
 
 /** A global parameter that cannot be changed. */
 const CLUSTER_ID = 'internal_cluster_id';
@@ -140,6 +142,8 @@ function EditParameter({ parameter, isOfCluster, onClose, onDone }: EditProps) {
   const [name, setName] = useState('');
   const [text, setText] = useState(parameter === undefined ? '' : JSON.stringify(parameter.value, null, 2));
   const run = async (): Promise<void> => {
+    if (WITH_DRY_RUN.includes(component))
+      throw new Error('Set this on the page Policies, which shows its effect first.');
     const value = jsonOf(text, 'Value');
     const key = parameter ?? (isOfCluster ? { name } : { vhost, component, name });
     if (parameter === undefined) await putNew(`a parameter called ${name}`, pathOf(key), { value });

@@ -1,23 +1,30 @@
 import { useState } from 'preact/hooks';
 import type { Policy } from '../../../src/http-api/settings.ts';
-import { api, at } from '../lib/api.ts';
+import { api, at, putNew } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { plural } from '../lib/format.ts';
 import { type Polled, usePolled } from '../lib/polled.ts';
 import { refine, useRoute } from '../lib/route.ts';
 import { isAdministrator, mayWritePolicies, useUser } from '../lib/user.ts';
+import { BoundedDialog, useLook } from '../parts/bounded.tsx';
 import { CsvButton } from '../parts/csv-button.tsx';
-import { Removal } from '../parts/removal.tsx';
+import { say } from '../parts/notices.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
 import { EditPolicy } from './policies/edit-policy.tsx';
 import { type Kind, listOf, pathOf } from './policies/policy.ts';
-import { Warnings } from './policies/preview.tsx';
+import { askPreview, Warnings } from './policies/preview.tsx';
 import { givenText } from './policies/setting-text.ts';
 import { SharedLimits } from './policies/shared-limits.tsx';
 import { usePolicySettings } from './queues/argument-fields.tsx';
 
-const put = (kind: Kind, { vhost, name, ...body }: Policy) => api('PUT', pathOf(kind, { vhost, name }), body);
+/** The queues may have grown since the removal, so a policy that would delete messages now is not put back. */
+async function putBack(kind: Kind, { vhost, name, ...body }: Policy): Promise<void> {
+  const { messages, shown } = await askPreview(kind, vhost, name, body);
+  if (messages > 0)
+    throw new Error(`The policy ${name} was not put back: it would delete ${plural(messages, 'message')} now.`);
+  await putNew(`another policy called ${name}`, `${pathOf(kind, { vhost, name })}?shown=${shown}`, body);
+}
 
 interface RemoveProps {
   readonly kind: Kind;
@@ -26,30 +33,35 @@ interface RemoveProps {
   readonly onDone: () => void;
 }
 
-function RemovePolicy({ kind, policy, ...dialog }: RemoveProps) {
+function RemovePolicy({ kind, policy, onClose, onDone }: RemoveProps) {
   const { vhost, name } = policy;
-  const { data: preview, error } = usePolled(`warren/${kind}${at('/:vhost/:name/removal', vhost, name)}`);
+  const look = useLook([vhost, name], signal =>
+    api('GET', `warren/${kind}${at('/:vhost/:name/removal', vhost, name)}`, undefined, signal),
+  );
+  const { answer: preview } = look;
   return (
-    <Removal
+    <BoundedDialog
       title={`Remove the policy ${name}?`}
-      remove={() => api('DELETE', pathOf(kind, policy))}
-      done={`Removed the policy ${name}.`}
-      restore={() => put(kind, policy)}
-      {...dialog}
+      action="Remove"
+      isDangerous
+      isWhole
+      look={look}
+      losses={preview && <Warnings of={preview} />}
+      run={async (answer, bound) => {
+        await api('DELETE', `${pathOf(kind, policy)}?${bound(answer).query}`);
+        onDone();
+        say(`Removed the policy ${name}.`, () => putBack(kind, policy).then(onDone));
+      }}
+      onClose={onClose}
     >
-      {preview === undefined ? (
-        <Waiting error={error} />
-      ) : (
-        <section aria-label="Effect" class="preview">
-          <p>
-            It applies to {plural(preview.queues, 'queue')}
-            {preview.exchanges > 0 && ` and ${plural(preview.exchanges, 'exchange')}`} now.
-          </p>
-          <Warnings of={preview} />
-        </section>
+      {preview !== undefined && (
+        <p>
+          It applies to {plural(preview.queues, 'queue')}
+          {preview.exchanges > 0 && ` and ${plural(preview.exchanges, 'exchange')}`} now.
+        </p>
       )}
       <p>If you undo this, messages that were dropped or dead-lettered in the meantime do not return.</p>
-    </Removal>
+    </BoundedDialog>
   );
 }
 

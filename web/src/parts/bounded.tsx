@@ -75,9 +75,7 @@ export function BoundedDialog<Answer>({ look, isWhole, isReady = true, losses, r
       if (!(error instanceof ApiError) || error.code !== MORE_THAN_SHOWN) throw error;
       setRefused(true);
       look.again();
-      throw new Error(
-        `Nothing was changed: ${error.message.replace(/\.$/, '')}. Check the new numbers, and confirm again.`,
-      );
+      throw new Error(`${capitalized(error.message)}. Check the new numbers, and confirm again.`);
     }
   };
   return (

@@ -1,5 +1,4 @@
 import type { ComponentChildren } from 'preact';
-import { useRef } from 'preact/hooks';
 import type { Page } from '../../../src/http-api/common.ts';
 import type { PathTo } from '../../../src/http-api/paths.ts';
 import type { Parameter } from '../../../src/http-api/settings.ts';
@@ -42,29 +41,37 @@ export function Removal(props: RemovalProps) {
   );
 }
 
+/**
+ * Removes a parameter; `what` names it, such as `schedule nightly`. *Undo* puts it back as it was at its removal, so a paused shovel,
+ * schedule or upstream does not start.
+ */
+export async function removeParameter(
+  path: PathTo<'GET', Parameter>,
+  what: string,
+  onDone: () => void,
+  query = '',
+): Promise<void> {
+  const removed = await api('GET', path);
+  await api('DELETE', `${path}?${query}`);
+  onDone();
+  say(`Removed the ${what}.`, () => putNew(`another ${what}`, path, removed).then(onDone));
+}
+
 interface ParameterProps extends Pick<RemovalProps, 'onDone' | 'onClose' | 'children'> {
   readonly path: PathTo<'GET', Parameter>;
-  /** Such as `schedule nightly`. */
   readonly what: string;
 }
 
-/** Removes a parameter. *Undo* puts it back as it was at its removal, so a paused shovel, schedule or upstream does not start. */
-export function ParameterRemoval({ path, what, ...dialog }: ParameterProps) {
-  const removed = useRef<Parameter | undefined>(undefined);
-  const remove = async (): Promise<void> => {
-    removed.current = await api('GET', path);
-    await api('DELETE', path);
-  };
-  return (
-    <Removal
-      title={`Remove the ${what}?`}
-      remove={remove}
-      done={`Removed the ${what}.`}
-      restore={() => putNew(`another ${what}`, path, removed.current)}
-      {...dialog}
-    />
-  );
-}
+/** Asks before the removal of a parameter that takes no messages with it. */
+export const ParameterRemoval = ({ path, what, onDone, ...dialog }: ParameterProps) => (
+  <FormDialog
+    title={`Remove the ${what}?`}
+    action="Remove"
+    isDangerous
+    run={() => removeParameter(path, what, onDone)}
+    {...dialog}
+  />
+);
 
 /** The number of rows that match a condition such as `policy=short`; undefined before the first answer. */
 export function useRowCount(list: PathTo<'GET', Page<unknown>>, where: string): number | undefined {

@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
 import type { ImportAnswer } from '../../../../src/http-api/settings.ts';
 import { api, at } from '../../lib/api.ts';
-import { namesText, plural } from '../../lib/format.ts';
-import { FormDialog } from '../../parts/dialog.tsx';
+import { count, namesText, plural } from '../../lib/format.ts';
+import { BoundedDialog, useLook } from '../../parts/bounded.tsx';
 import { ChoiceField } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
+import { Warnings } from '../../parts/small.tsx';
 import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
 
 /** A list in a file, with the words for one of its entries and for several. */
@@ -70,12 +71,22 @@ export function ImportDialog({ file, onClose, onDone }: ImportProps) {
   const vhost = picked ?? usual;
   const path = vhost === '' ? 'definitions' : at('definitions/:vhost', vhost);
   const target = vhost === '' ? 'the whole cluster' : `the virtual host ${vhost}`;
-  const run = async (): Promise<void> => {
-    onDone((await api('POST', `${path}?results=true`, file.content))!);
-    say(`Imported ${file.name} into ${target}.`);
-  };
+  const look = useLook(path, signal => api('POST', `warren/${path}/dry-run`, file.content, signal));
   return (
-    <FormDialog title={`Import ${file.name} into ${target}?`} action="Import" run={run} onClose={onClose}>
+    <BoundedDialog
+      title={`Import ${file.name} into ${target}?`}
+      action="Import"
+      isDangerous={look.answer?.deletes_data === true}
+      isWhole
+      isReady={Object.keys(look.answer?.counts ?? {}).length > 0}
+      look={look}
+      losses={<Warnings of={look.answer?.warnings ?? []} />}
+      run={async (answer, bound) => {
+        onDone((await api('POST', `${path}?results=true&${bound(answer).query}`, file.content))!);
+        say(`Imported ${file.name} into ${target}.`);
+      }}
+      onClose={onClose}
+    >
       <ChoiceField
         label="Import into"
         value={vhost}
@@ -100,6 +111,18 @@ export function ImportDialog({ file, onClose, onDone }: ImportProps) {
         {vhost === '' ? 'Users with their passwords, permissions, policies' : 'Policies'} and parameters that exist
         already are replaced by those in the file.
       </p>
-    </FormDialog>
+      {look.answer === undefined ? (
+        look.problem === undefined && <p class="waiting">Checking…</p>
+      ) : (
+        <dl class="source">
+          <dt>Dry run</dt>
+          <dd>
+            {Object.entries(look.answer.counts)
+              .map(([outcome, number]) => `${count(number)} ${outcome}`)
+              .join(', ') || 'nothing to import'}
+          </dd>
+        </dl>
+      )}
+    </BoundedDialog>
   );
 }

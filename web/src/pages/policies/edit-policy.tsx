@@ -1,15 +1,15 @@
 import { useState } from 'preact/hooks';
 import type { Policy, QueueArgument } from '../../../../src/http-api/settings.ts';
-import { api, at, putNew } from '../../lib/api.ts';
+import { api, putNew, textOf } from '../../lib/api.ts';
 import { capitalized } from '../../lib/format.ts';
 import { useRoute } from '../../lib/route.ts';
-import { FormDialog } from '../../parts/dialog.tsx';
+import { BoundedDialog, useLook } from '../../parts/bounded.tsx';
 import { AreaField, ChoiceField, objectOf, TextField, Tick } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
 import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
 import { ArgumentFields, argumentsOf, type Typed, usePolicySettings } from '../queues/argument-fields.tsx';
 import { type Kind, pathOf } from './policy.ts';
-import { PolicyPreview } from './preview.tsx';
+import { askPreview, PolicyPreview, Warnings } from './preview.tsx';
 
 const APPLY_TO = [
   ['queues', 'Queues'],
@@ -78,25 +78,33 @@ function PolicyForm({
   const [more, setMore] = useState(() => moreOf(known, policy?.definition ?? {}));
   // Settings without a field are shown as JSON.
   const [hasMore] = useState(more !== '');
-  const bodyOf = (): object => ({
+  const { body, fault } = finished(() => ({
     pattern,
     'apply-to': applyTo,
     priority: Number(priority),
     definition: { ...definitionOf(known, typed), ...objectOf(more, 'More settings') },
-  });
-  const run = async (): Promise<void> => {
-    const path = pathOf(kind, { vhost, name });
-    if (policy === undefined) await putNew(`a policy called ${name}`, path, bodyOf());
-    else await api('PUT', path, bodyOf());
-    onDone();
-    say(`The policy ${name} is set.`);
-  };
+  }));
+  const look = useLook(
+    body && [kind, vhost, name, body],
+    signal => askPreview(kind, vhost, name || 'new', body, signal),
+    true,
+  );
   const offered = known.filter(one => one.name in typed || isFor(one, kind, applyTo));
   return (
-    <FormDialog
+    <BoundedDialog
       title={policy === undefined ? 'New policy' : `Change ${policy.name}`}
       action={policy === undefined ? 'Create' : 'Save'}
-      run={run}
+      isDangerous={look.answer?.deletes_data === true}
+      isWhole
+      look={look}
+      losses={fault === undefined ? look.answer && <Warnings of={look.answer} /> : <p class="note">{fault}</p>}
+      run={async (preview, bound) => {
+        const path = `${pathOf(kind, { vhost, name })}?${bound(preview).query}`;
+        if (policy === undefined) await putNew(`a policy called ${name}`, path, body);
+        else await api('PUT', path, body);
+        onDone();
+        say(`The policy ${name} is set.`);
+      }}
       onClose={onClose}
     >
       {policy === undefined && vhosts.length > 1 && (
@@ -133,13 +141,18 @@ function PolicyForm({
         {...(limited !== undefined && { first: LIMIT })}
       />
       {hasMore && <AreaField label="More settings" rows={2} value={more} onChange={setMore} hint="As JSON" />}
-      <PolicyPreview
-        path={`warren/${kind}${at('/:vhost/:name/preview', vhost, name || 'new')}`}
-        bodyOf={bodyOf}
-        known={known}
-      />
-    </FormDialog>
+      {(fault ?? look.problem) === undefined && <PolicyPreview of={look.answer} known={known} />}
+    </BoundedDialog>
   );
+}
+
+/** `bodyOf` throws while the form is incomplete. */
+function finished(bodyOf: () => object): { readonly body?: object; readonly fault?: string } {
+  try {
+    return { body: bodyOf() };
+  } catch (error) {
+    return { fault: textOf(error) };
+  }
 }
 
 /** The pattern `/^tmp\\./` gives the name `tmp-limit`. */

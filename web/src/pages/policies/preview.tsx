@@ -1,46 +1,27 @@
-import { useEffect, useState } from 'preact/hooks';
-import type { PathTo } from '../../../../src/http-api/paths.ts';
+import { useRef } from 'preact/hooks';
 import type { Preview, QueueArgument } from '../../../../src/http-api/settings.ts';
-import { api, textOf } from '../../lib/api.ts';
+import { api, at } from '../../lib/api.ts';
 import { capitalized, count, plural } from '../../lib/format.ts';
 import { isDanger, lossText, ownLossText } from './losses.ts';
+import type { Kind } from './policy.ts';
 import { settingText } from './setting-text.ts';
 
+/** The dry run of setting a policy. */
+export const askPreview = (kind: Kind, vhost: string, name: string, body: object | undefined, signal?: AbortSignal) =>
+  api('POST', `warren/${kind}${at('/:vhost/:name/preview', vhost, name)}`, body, signal);
+
 interface PreviewProps {
-  readonly path: PathTo<'POST', Preview>;
-  /** Throws while the form is incomplete. */
-  readonly bodyOf: () => object;
+  /** Undefined while a dry run is under way. */
+  readonly of: Preview | undefined;
   readonly known: readonly QueueArgument[];
 }
 
-const TYPING_MS = 300;
-
-/** Shows the effects of a policy before it is saved. */
-export function PolicyPreview({ path, bodyOf, known }: PreviewProps) {
-  const [preview, setPreview] = useState<Preview | undefined>();
-  const [problem, setProblem] = useState('');
-  const { body, fault } = finished(bodyOf);
-  useEffect(() => {
-    if (body === undefined) return;
-    const abort = new AbortController();
-    const ask = async (): Promise<void> => {
-      try {
-        setPreview(await api('POST', path, JSON.parse(body), abort.signal));
-        setProblem('');
-      } catch (error) {
-        if (abort.signal.aborted) return;
-        setPreview(undefined);
-        setProblem(textOf(error));
-      }
-    };
-    const timer = setTimeout(() => void ask(), TYPING_MS);
-    return () => {
-      clearTimeout(timer);
-      abort.abort();
-    };
-  }, [path, body]);
-  const why = fault ?? problem;
-  if (preview === undefined || why !== '') return <p class="note">{why}</p>;
+/** Shows the changes that a policy would make. The last ones stay while the user types, so that the form keeps its height. */
+export function PolicyPreview({ of: latest, known }: PreviewProps) {
+  const last = useRef(latest);
+  last.current = latest ?? last.current;
+  const preview = last.current;
+  if (preview === undefined) return null;
   const { queues, exchanges, changed, first } = preview;
   return (
     <section aria-label="Effect" class="preview">
@@ -49,7 +30,6 @@ export function PolicyPreview({ path, bodyOf, known }: PreviewProps) {
         {exchanges > 0 && ` and ${plural(exchanges, 'exchange')}`}, and changes the settings of{' '}
         {changed === 0 ? 'none' : count(changed)}.
       </p>
-      <Warnings of={preview} />
       {first.length > 0 && (
         <ul class="names">
           {first.map(({ queue, policy_before: before, losses: own, changes }) => (
@@ -87,11 +67,3 @@ export const Warnings = ({ of: { losses, remarks = [] } }: { readonly of: Previe
     ))}
   </>
 );
-
-function finished(bodyOf: () => object): { readonly body?: string; readonly fault?: string } {
-  try {
-    return { body: JSON.stringify(bodyOf()) };
-  } catch (error) {
-    return { fault: textOf(error) };
-  }
-}

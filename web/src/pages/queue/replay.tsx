@@ -11,10 +11,10 @@ import {
 import type { Message } from '../../../../src/http-api/messages.ts';
 import type { Path } from '../../../../src/http-api/paths.ts';
 import type { QueueRow } from '../../../../src/http-api/queues.ts';
-
-import { api, at, textOf } from '../../lib/api.ts';
+import type { Shown } from '../../../../src/http-api/services.ts';
+import { api, at } from '../../lib/api.ts';
 import { count, dateTime, plural } from '../../lib/format.ts';
-import { FormDialog } from '../../parts/dialog.tsx';
+import { BoundedDialog, useLook } from '../../parts/bounded.tsx';
 import { TextField, Tick } from '../../parts/fields.tsx';
 import { searchText } from '../../parts/searches.ts';
 import { Warnings } from '../../parts/small.tsx';
@@ -30,30 +30,20 @@ interface ReplayProps {
   readonly onDone: () => void;
 }
 
-/** The matching messages, counted while the dialog is open. */
-function useCounts(path: Path<'warren/queues/:vhost/:queue/replay'>, kept: Kept) {
-  const [counted, setCounted] = useState<{ counts: Counts; isAll: boolean; problem?: string }>({
-    counts: { messages: 0 },
-    isAll: false,
+/** Counts the matching messages in all states, so that the dialog can offer those that a replay leaves out by default. */
+const useCounts = (path: Path<'warren/queues/:vhost/:queue/replay'>, kept: Kept) =>
+  useLook<Counts & Shown>([path, kept], async (signal, tell) => {
+    let counts: Counts = { messages: 0 };
+    for (let after: number | undefined; ;) {
+      const order = { ...kept, dry_run: true, details: true, all_states: true, after, shown: counts.shown };
+      const part = await api('POST', path, order, signal);
+      if ('id' in part) throw new Error('The node has started the replay.');
+      const sum = { ...addedCounts(counts, part), shown: counts.shown ?? part.shown };
+      if (part.next === undefined) return sum;
+      tell(sum);
+      [counts, after] = [sum, part.next];
+    }
   });
-  useEffect(() => {
-    const abort = new AbortController();
-    const countAll = async (): Promise<void> => {
-      let [counts, after] = [counted.counts, undefined as number | undefined];
-      do {
-        const order = { ...kept, dry_run: true, details: true, after, all_states: true, shown: counts.shown };
-        const part = await api('POST', path, order, abort.signal);
-        if ('id' in part) throw new Error('The node has started the replay.');
-        counts = addedCounts(counts, part);
-        after = part.next;
-        setCounted({ counts, isAll: after === undefined });
-      } while (after !== undefined);
-    };
-    countAll().catch(error => setCounted(before => ({ ...before, problem: textOf(error) })));
-    return () => abort.abort();
-  }, [path]);
-  return counted;
-}
 
 /** Fetches the first few messages in the queue's history that match the filter `kept`, as examples of what would be replayed. */
 function useFirst({ vhost, name }: QueueRow, kept: Kept): readonly Message[] {
@@ -77,7 +67,9 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
   const [to, setTo] = useState('');
   const [rate, setRate] = useState('');
   const names = useQueueNames(vhost, to).filter(one => !isStream || one !== name);
-  const { counts, isAll, problem } = useCounts(path, kept);
+  const look = useCounts(path, kept);
+  const counts: Counts = look.answer ?? look.soFar ?? { messages: 0 };
+  const isAll = look.answer !== undefined;
   // A user who has searched for one of these states has asked for such jobs.
   const [areRiskyWanted, setRiskyWanted] = useState(RISKY_STATES.some(state => kept.states?.includes(state)));
   const risky = riskyCount(counts);
@@ -85,11 +77,10 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
   const examples = useFirst(queue, kept)
     .filter(({ job }) => areRiskyWanted || !RISKY_STATES.some(state => state === job?.state))
     .map(({ position, job_id: id, job_name: name }) => ({ position, ...(id && { id }), ...(name && { name }) }));
-  const run = async (): Promise<void> => {
-    const order = { to: to === '' ? undefined : to, rate: rate === '' ? undefined : Number(rate) };
-    // The node skips these jobs by default, but not if the search names their states.
-    const choice = areRiskyWanted || isStream ? { all_states: true } : { without_states: RISKY_STATES };
-    await startTask(path, { ...kept, ...order, ...choice, shown: counts.shown });
+  const run = async ({ shown }: Shown): Promise<void> => {
+    const order = { to: to === '' ? undefined : to, rate: rate === '' ? undefined : Number(rate), shown };
+    const states = areRiskyWanted ? { all_states: true } : risky > 0 && { without_states: RISKY_STATES };
+    await startTask(path, { ...kept, ...order, ...states });
     onDone();
   };
   const { offsets, since, until, states, without_polls: _, ...search } = kept;
@@ -97,10 +88,11 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
   const are = states && `state ${states.join(' or ')}`;
   const which = [searchText(search), are, ...times].filter(Boolean).join(', ');
   return (
-    <FormDialog
+    <BoundedDialog
       title={`Replay ${isAll ? plural(found, 'message') : 'messages'}  of ${name}`}
       action={isAll ? `Replay ${count(found)}` : 'Replay all'}
-      isReady={(!isStream || to !== '') && (found > 0 || !isAll)}
+      isReady={(!isStream || to !== '') && found > 0}
+      look={look}
       run={run}
       onClose={onClose}
     >
@@ -115,7 +107,7 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
         )}
         <Examples of={examples} total={found} />
       </dl>
-      {!isAll && <p role="status">{problem ?? `${count(found)} found so far…`}</p>}
+      {!isAll && look.problem === undefined && <p role="status">{count(found)} found so far…</p>}
       <Warnings of={[...replayWarnings(counts), ...leftTexts('replay', counts)]} />
       {risky > 0 && (
         <Tick
@@ -148,6 +140,6 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
         onChange={setRate}
         placeholder="no limit"
       />
-    </FormDialog>
+    </BoundedDialog>
   );
 }

@@ -2,8 +2,9 @@ import { useState } from 'preact/hooks';
 import type { Shovel } from '../../../../src/http-api/services.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
+import { BoundedDialog, useLook } from '../../parts/bounded.tsx';
 import { complain } from '../../parts/notices.tsx';
-import { ParameterRemoval } from '../../parts/removal.tsx';
+import { removeParameter } from '../../parts/removal.tsx';
 import { definitionPath, isWebhook, type Place } from './shovel.ts';
 
 async function change({ vhost, name }: Place, word: 'pause' | 'resume', reload: () => void): Promise<void> {
@@ -21,11 +22,22 @@ interface RemoveProps {
   readonly onDone: () => void;
 }
 
-function RemoveShovel({ shovel, ...dialog }: RemoveProps) {
-  const { name, exact_state: state, forwarded, pending = 0 } = shovel;
+function RemoveShovel({ shovel, onClose, onDone }: RemoveProps) {
+  const { vhost, name, exact_state: state, forwarded, pending = 0 } = shovel;
+  const look = useLook([vhost, name], signal =>
+    api('GET', at('warren/shovels/:vhost/:name/removal', vhost, name), undefined, signal),
+  );
   const kind = isWebhook(shovel) ? 'webhook' : 'shovel';
   return (
-    <ParameterRemoval path={definitionPath(shovel)} what={`${kind} ${name}`} {...dialog}>
+    <BoundedDialog
+      title={`Remove the ${kind} ${name}?`}
+      action="Remove"
+      isDangerous
+      isWhole
+      look={look}
+      run={(answer, bound) => removeParameter(definitionPath(shovel), `${kind} ${name}`, onDone, bound(answer).query)}
+      onClose={onClose}
+    >
       <p>
         It is {state}, and has moved {plural(forwarded ?? 0, 'message')}
         {pending > 0 && `, with ${plural(pending, 'message')} in flight`}.{' '}
@@ -34,7 +46,10 @@ function RemoveShovel({ shovel, ...dialog }: RemoveProps) {
           : 'Its queue for the exchange is deleted, with all messages that it has not moved.'}
       </p>
       {isWebhook(shovel) && <p>Its secret is deleted. A new webhook with this name gets another one.</p>}
-    </ParameterRemoval>
+      {Boolean(look.answer?.messages) && (
+        <p class="warning">{plural(look.answer!.messages, 'message')} will be deleted.</p>
+      )}
+    </BoundedDialog>
   );
 }
 
