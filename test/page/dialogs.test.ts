@@ -329,6 +329,26 @@ describe('an import', () => {
 });
 
 describe('sending back', () => {
+  it('three jobs with one key names the one that goes, and none while the key is taken', async () => {
+    const exports = await warren.jobs<number>('exports');
+    const worker = exports.work(() => Promise.reject(new PermanentError('the bank is closed')));
+    for (const failed of [1, 2, 3]) {
+      await exports.publish(failed, { key: 'customer-17' });
+      await expect.poll(() => countsOf(test, 'exports')).toMatchObject({ failed });
+    }
+    await worker.stop();
+    const page = await test.open('/jobs/%2F/exports?tab=failed');
+    await press(page, 'Send all back…');
+    await page.getByRole('dialog', { name: 'Send back 1 of 3 jobs' }).waitFor();
+    await shown(page, '2 stay: the target queue takes only one job with a key at a time');
+    await press(page, 'Send 1 back');
+    await page.getByText('Sent back 1 job.').waitFor();
+    await expect.poll(() => countsOf(test, 'exports')).toMatchObject({ waiting: 1, failed: 2 });
+    await press(page, 'Send all back…');
+    await shown(page, '2 stay');
+    expect(await page.getByRole('button', { name: 'Send 0 back' }).isDisabled()).toBe(true);
+  });
+
   it('the matches of a number takes no job that has it in its id, or in a longer number', async () => {
     const orders = await warren.jobs<{ readonly order: number }>('orders');
     const sentBack: number[] = [];

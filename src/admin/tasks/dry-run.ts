@@ -13,6 +13,7 @@ import { utf8Decode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { succeeded } from '../../lib/result.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
+import { keyIn } from '../../message/own-id.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import {
   placed,
@@ -21,7 +22,9 @@ import {
   WANTED_MAX,
 } from '../../service-definitions/requests/redrive-request.ts';
 import { type AskingDependencies, leaderAnswer } from '../messages/leader-answer.ts';
+import type { StatesGateway } from '../messages/message-states.ts';
 import { filterWarnings } from './filter-warnings.ts';
+import { type KeyedArrival, withTakenKeys } from './taken-keys.ts';
 
 /** The maximum number of matching messages on one page of a dry run. */
 const PAGE_MAX = 2_000;
@@ -41,8 +44,15 @@ export interface DryRunPage {
   readonly next: QueuePosition | undefined;
 }
 
+interface Fate {
+  readonly state: QueuedJobState;
+  /** Why the operation would skip the job. */
+  readonly stays?: string | undefined;
+  readonly arrival?: KeyedArrival;
+}
+
 export interface DryRunDependencies extends AskingDependencies {
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'settings' | 'router'>;
+  readonly gateway: StatesGateway & Pick<ClusterGateway, 'parameters'>;
   readonly clock: Pick<Clock, 'wallMs' | 'after'>;
 }
 
@@ -79,7 +89,7 @@ export async function dryRunPage(
   });
   if (!page.ok) return page;
   const [timeHeader, nowMs] = [deps.gateway.settings.deliveryTimeHeader(source), deps.clock.wallMs()];
-  const fateOf = (row: QueuedMessageRow): { readonly state: QueuedJobState; readonly stays?: string | undefined } => {
+  const fateOf = (row: QueuedMessageRow): Fate => {
     const { exchange, routingKey, properties } = decodeMessageBlock(row.block);
     const known = decodeProperties(properties)!;
     const state = queuedJobState(row, known, source.name);
@@ -89,15 +99,23 @@ export async function dryRunPage(
       return { state, stays: hasOwnTime(row, known, timeHeader, nowMs) ? STAYS.ownTime : undefined };
     const origin = { exchange: utf8Decode(exchange), routingKey: utf8Decode(routingKey) };
     const way = redriveTarget(deps.gateway, { ...request, vhost: source.vhost }, known, origin);
-    return { state, stays: typeof way === 'string' ? way : undefined };
+    if (typeof way === 'string') return { state, stays: way };
+    const key = keyIn(known.messageId, known.headers);
+    return key === undefined ? { state } : { state, arrival: { target: way.target, key } };
   };
   const states: { [State in QueuedJobState]?: number } = {};
   const stays: Record<string, number> = {};
   const taken: DryRunPage['taken'][number][] = [];
   const { rows } = page.value;
-  for (const row of isCut ? rows.slice(0, count) : rows) {
+  const fates = (isCut ? rows.slice(0, count) : rows).map(row => ({ row, ...fateOf(row) }));
+  const leftOut = await withTakenKeys(
+    deps.gateway,
+    fates.flatMap(({ arrival }) => arrival ?? []),
+  );
+  if (!leftOut.ok) return leftOut;
+  for (const { row, state, stays: own, arrival } of fates) {
     if (taken.length === count) break;
-    const { state, stays: why } = fateOf(row);
+    const why = arrival && leftOut.value.has(arrival) ? STAYS.keyTaken : own;
     if (why !== undefined) stays[why] = (stays[why] ?? 0) + 1;
     else {
       states[state] = (states[state] ?? 0) + 1;

@@ -76,10 +76,13 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
       without_expiration: expired === 'own' && isPatient,
     });
   };
-  const isEverything = wanted.chosen === undefined && wanted.search === undefined && dry.isAll;
+  const matching = found + Object.values(dry.counts.stays ?? {}).reduce((sum, staying) => sum + staying, 0);
+  const isSome = dry.isAll && found > 0 && matching > found;
+  const some = `${count(found)} of ${plural(matching, wanted.noun ?? 'message')}`;
+  const isEverything = wanted.chosen === undefined && wanted.search === undefined && dry.isAll && !isSome;
   return (
     <BoundedDialog
-      title={`Send back ${isPart ? plural(Number(number), wanted.noun ?? 'message') : wantedText(wanted, dry)}`}
+      title={`Send back ${isPart ? plural(Number(number), wanted.noun ?? 'message') : isSome ? some : wantedText(wanted, dry)}`}
       action={`Send ${isPart ? count(Number(number)) : `${isEverything ? 'all ' : ''}${howMany(wanted, dry)}`} back`}
       look={dry.look}
       isReady={dry.counts.messages > 0}
