@@ -31,10 +31,9 @@ function printBody({ payload, payload_encoding: encoding }: TakenMessage): void 
 
 /** The header by which a queue deduplicates. The message id needs none, and the publish reports a missing queue. */
 async function idHeaderOf(client: AdminClient, vhost: string, name: string): Promise<string> {
-  const path = at('queues/:vhost/:queue', vhost, nameInPath('QUEUE', name));
   try {
-    const queue = await client.api('GET', `${path}?columns=arguments,effective_policy_definition`);
-    const header = queue.arguments?.[ID_HEADER] ?? queue.effective_policy_definition?.['deduplication-header'];
+    const settings = await client.api('GET', at('warren/queues/:vhost/:queue/settings', vhost, name));
+    const header = settings.find(({ setting }) => setting === ID_HEADER)?.value;
     return typeof header === 'string' && header !== 'message-id' ? header : ID_HEADER;
   } catch (error) {
     if (error instanceof AdminError && error.code === status.NOT_FOUND) return ID_HEADER;

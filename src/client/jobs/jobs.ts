@@ -213,10 +213,10 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     };
     const timestamp = new Date();
     const all = { messageId: id, type, timestamp, headers, contentType: JSON_TYPE, delayMs, group, priority, signal };
-    const isTold = isKeyed || given.id !== undefined;
-    const idKind = isKeyed ? 'key' : isTold ? undefined : 'generated';
+    const isNamed = isKeyed || given.id !== undefined;
+    const idKind = isKeyed ? 'key' : isNamed ? undefined : 'generated';
     const send = (): Promise<void> =>
-      this.#broker.publish('', name, body, all as PublishOptions, isTold ? onConfirm : undefined, idKind);
+      this.#broker.publish('', name, body, all as PublishOptions, isNamed ? onConfirm : undefined, idKind);
     const { otel } = this.#broker;
     const traced = otel ? () => inSpan(otel, 'send', { queue: this.queue.name, id, headers }, send) : send;
     if (this.#schema === undefined) await traced();

@@ -82,8 +82,12 @@ async function sendAgain(
   const { row, known, properties: before } = await publishedAt(call, queue);
   const body = payload === undefined ? await wholeBody(call, queue, row) : Buffer.from(payload);
   const isChanged = payload !== undefined && !body.equals(decodeMessageBlock(row.block).body);
-  const way = { exchange: exchangeNamed(exchange), routingKey, again: { deliveryCount: 0, replaces, isRestart: true } };
-  const isRouted = await publishMessage(call, { ...way, body }, author => {
+  const address = {
+    exchange: exchangeNamed(exchange),
+    routingKey,
+    again: { deliveryCount: 0, replaces, isRestart: true },
+  };
+  const isRouted = await publishMessage(call, { ...address, body }, author => {
     const properties = propertiesOf(given, author);
     const headers = properties.headers && typedAs(before.headers, properties.headers);
     // `argsrepr` and `kwargsrepr` of a Celery task show the arguments of the old body, unless the operator has changed them, too.
