@@ -69,11 +69,11 @@ it('brings back dead letters that wait for an exchange, a binding or room', asyn
     [second, third],
   ] as const) {
     const deadLetters = join(directory, 'letters');
+    rmSync(deadLetters, { force: true });
     expect(await runWarren(from, 'backup', deadLetters)).toMatchObject(all14);
     const refused = { code: 1, error: expect.stringContaining('is a backup of another cluster') };
     expect(await runWarren(to, 'backup', deadLetters)).toMatchObject(refused);
     expect(await runWarren(to, 'restore', deadLetters)).toMatchObject(all14);
-    rmSync(deadLetters);
     await expect.poll(() => waiting(to)).toEqual(stuck);
   }
 
