@@ -175,18 +175,17 @@ describe('a shovel', () => {
         (await api.get<readonly { name: string }[]>('/api/queues')).filter(one =>
           one.name.startsWith(`shovel-${name}-`),
         );
+      const hasConsumer = async () => (await api.ask('GET', '/api/consumers')).text.includes(`shovel-${name}-`);
+      await eventually('its consumer', hasConsumer);
       await http.ask('PUT', `/api/shovels/vhost/%2F/${name}/pause`);
-      await eventually(
-        'the end of its consumer',
-        async () => !(await api.ask('GET', '/api/consumers')).text.includes(`shovel-${name}-`),
-      );
+      await eventually('the end of its consumer', async () => !(await hasConsumer()));
       const message = { routing_key: 'a', properties: {}, payload: 'kept', payload_encoding: 'string' };
       await api.ask('POST', '/api/exchanges/%2F/amq.direct/publish', message);
-      expect(await own()).toMatchObject([{ durable: true }]);
+      await expect.poll(own).toMatchObject([{ durable: true, messages: 1 }]);
       await put(name, { ...value, 'src-exchange-key': 'b' });
       expect(await drain(to, name, 1)).toEqual(['kept']);
-      const bindings = await api.get(`/api/bindings/%2F/e/amq.direct/q/${(await own())[0]!.name}`);
-      expect(bindings).toMatchObject([{ routing_key: 'b' }]);
+      const bindings = `/api/bindings/%2F/e/amq.direct/q/${(await own())[0]!.name}`;
+      await expect.poll(() => api.get(bindings)).toMatchObject([{ routing_key: 'b' }]);
       await http.ask('DELETE', `/api/parameters/shovel/%2F/${name}`);
       await eventually('the end of its queue', async () => (await own()).length === 0);
     },
