@@ -175,7 +175,8 @@ describe('a shovel', () => {
         (await api.get<readonly { name: string }[]>('/api/queues')).filter(one =>
           one.name.startsWith(`shovel-${name}-`),
         );
-      const hasConsumer = async () => (await api.ask('GET', '/api/consumers')).text.includes(`shovel-${name}-`);
+      const channel = await (await from.connect('guest')).createChannel();
+      const hasConsumer = async () => (await channel.checkQueue((await own())[0]!.name)).consumerCount > 0;
       await eventually('its consumer', hasConsumer);
       await http.ask('PUT', `/api/shovels/vhost/%2F/${name}/pause`);
       await eventually('the end of its consumer', async () => !(await hasConsumer()));
