@@ -195,7 +195,7 @@ describe('a declaration warns', () => {
   }
 
   it.each(['message-ttl', 'expires', 'max-length', 'max-length-bytes'])('of %s on its dead letters', async key => {
-    await policy('emptied.failed', 0, { [key]: 600_000 });
+    await policy('emptied.failed', 0, { [key]: 600_000, overflow: 'drop-head' });
     await expectWarning('emptied', {}, `'${key}' of policy 'emptied.failed' removes dead letters`);
     await policy('emptied.failed', 0, { 'max-length': 1, overflow: 'reject-publish' });
     expect(await declared('emptied')).toBe('');

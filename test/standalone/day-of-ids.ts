@@ -1,15 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { encodeIds } from '../../src/admin/rows/known-ids.ts';
 import { AdminClient } from '../../src/cli/lib/admin-client.ts';
 import { connect } from '../../src/client/client.ts';
 import { digestOf } from '../../src/lib/digest.ts';
 import { decoded, rest } from '../../src/lib/layout.ts';
 import { knownId } from '../../src/queue/commands/command-table.ts';
-import { REMEMBERED_MAX } from '../../src/queue/commands/limits.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { CheapJobs, jobId } from '../harness/load/cheap-jobs.ts';
+import { restoredId, restoreIds } from '../harness/load/restored-ids.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { HeldMemory } from '../harness/process/held-memory.ts';
 import { MemoryWatch, processorSeconds } from '../harness/process/process-resources.ts';
@@ -31,16 +30,14 @@ const TIMED = Math.min(JOBS, 300_000);
 const SAMPLES = 5_000;
 const MIB = 1024 * 1024;
 const MEMORY_MIB = 2_048;
-/** Leaves an hour for the run. */
-const PAST_MS = 23 * 3_600_000;
 const LONG = { timeoutMs: 3_600_000 };
 const PLACE = { vhost: '/', queue: 'payments' };
 
-const idAt = (number: number): string => (number < RESTORED ? `old-${number}` : jobId(number - RESTORED));
+const idAt = (number: number): string => (number < RESTORED ? restoredId(number) : jobId(number - RESTORED));
 
 await runAcceptance(`${IDS} ids of one day on a node with 2 GiB`, async () => {
   const fewMicros = await withNode(async cluster => {
-    await restoreIds(cluster, Math.floor(RESTORED / 10));
+    await restore(cluster, Math.floor(RESTORED / 10));
     return runJobs(cluster, TIMED);
   });
   return withNode((cluster, held) => fillAndRestart(cluster, held, fewMicros));
@@ -68,7 +65,7 @@ async function fillAndRestart(cluster: ServerCluster, held: HeldMemory, fewMicro
   const node = cluster.nodes[0]!;
   const filling = new MemoryWatch(cluster);
   const emptyMiB = await held.of(node.pid);
-  await restoreIds(cluster, RESTORED);
+  await restore(cluster, RESTORED);
   const heldBytes = (((await held.of(node.pid)) - emptyMiB) * MIB) / RESTORED;
   const micros = await runJobs(cluster, JOBS);
   const [{ mem_by_kind: use }] = await apiOf(cluster).get<[{ mem_by_kind: Record<string, number> }]>('/api/nodes');
@@ -109,19 +106,8 @@ function addressOf({ nodes }: ServerCluster): string {
   return `127.0.0.1:${nodes[0]!.grpc}`;
 }
 
-async function restoreIds(cluster: ServerCluster, count: number): Promise<void> {
-  const firstMs = Date.now() - PAST_MS;
-  function* requests() {
-    for (let from = 0; from < count; from += REMEMBERED_MAX) {
-      const ids = Array.from({ length: Math.min(REMEMBERED_MAX, count - from) }, (_, i) => ({
-        digest: digestOf(idAt(from + i)),
-        cameMs: Math.floor(firstMs + (PAST_MS * (from + i)) / count),
-      }));
-      yield { ...PLACE, knownIds: encodeIds(ids) };
-    }
-  }
-  const admin = await AdminClient.connect(new Map([['address', addressOf(cluster)]]));
-  await Array.fromAsync(admin.converse('storeMessages', requests())).finally(() => admin.close());
+async function restore(cluster: ServerCluster, count: number): Promise<void> {
+  await restoreIds(addressOf(cluster), PLACE.queue, count);
   progress(`${count} ids restored at ${Math.round(process.uptime())} s`);
 }
 
