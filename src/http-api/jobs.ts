@@ -99,6 +99,8 @@ export type ManyResults = Results & {
   readonly kept_ms?: number;
   /** The size of the largest result that a `PUT` stores at present. Absent from nodes before 2.0.0, which store 64 KiB. */
   readonly bytes_max?: number;
+  /** The size of the largest result that the node stores over any protocol. Absent from nodes before 2.0.0. */
+  readonly node_bytes_max?: number;
 };
 
 export type ResultWithStates = Results & Partial<JobStates>;

@@ -346,3 +346,38 @@ it.concurrent('leaves its messages to a queue with the name amq.lease, except th
   await channel.waitForConfirms();
   expect(await channel.get('amq.lease')).toMatchObject({ content: Buffer.from('a flat') });
 });
+
+it.concurrent('makes a queue a job queue over AMQP, with the permissions of the HTTP API', async ({ expect }) => {
+  const administration = cluster.administration(2);
+  await administration.putUser({ user: 'plain', password: { clear: 'plain' }, tags: [] });
+  await administration.setPermissions({ user: 'plain', vhost: '/', configure: '^a/b$', write: '.*', read: '.*' });
+  const declared = async (user: string, name: string) => {
+    const channel = await (await cluster.connect(user, { node: 2 })).createConfirmChannel();
+    channel.sendToQueue('amq.job-queue', Buffer.from(name));
+    return Promise.any([channel.waitForConfirms().then(() => 'confirmed'), once(channel, 'error').then(String)]);
+  };
+  expect(await declared('plain', 'a/b')).toMatch(/403.*amq.job-queue: .*a\/b.failed/);
+  expect(await declared('guest', 'x'.repeat(2_000))).toMatch(/406.*amq.job-queue/);
+  expect(await declared('guest', '')).toMatch(/406.*amq.job-queue/);
+  expect([await declared('guest', 'a/b'), await declared('plain', 'a/b')]).toEqual(['confirmed', 'confirmed']);
+  expect(await http().get('/api/queues/%2F/a%2Fb.failed')).toMatchObject({ durable: true });
+});
+
+it.concurrent('postpones a job without an attempt, and without a failure for the circuit breaker', async context => {
+  const settings = { 'x-delivery-limit': 0, 'x-circuit-breaker': 2 };
+  const { channel, held, other } = await holding(context, 'postponed', 4, settings);
+  for (const [i, message] of held.slice(0, 4).entries()) {
+    const headers = { 'x-retry-after-ms': i < 3 ? 3_600_000 : 1 };
+    channel.publish('', `amq.reason.${message.fields.deliveryTag}`, Buffer.alloc(0), { type: 'neutral', headers });
+    channel.reject(message, true);
+  }
+  await eventually('the last job', () => held.length === 5);
+  other.sendToQueue('postponed', Buffer.from('job'), { messageId: 'new' });
+  await eventually('a new job', () => held.length === 6);
+  const later = held.slice(4).map(({ properties }) => [properties.messageId, properties.headers!['x-probe']]);
+  context.expect(later).toEqual([
+    ['postponed-3', undefined],
+    ['new', undefined],
+  ]);
+  context.expect(await stateOf('postponed-0')).toMatchObject({ state: 'delayed' });
+});

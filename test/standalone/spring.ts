@@ -4,7 +4,7 @@ import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
 import { PORTS, portOf } from '../../src/cli/server/dev-nodes.ts';
-import { TAKES_RENEWALS } from '../../src/protocols/amqp/channel-renewal.ts';
+import { TAKES_RENEWALS } from '../../src/protocols/amqp/channel-requests.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { buildSpringExample } from '../harness/clients/spring-example.ts';

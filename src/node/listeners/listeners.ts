@@ -227,7 +227,7 @@ export class Listeners {
                 ? (certificateLogin(socket) ?? failed('the client sent no certificate'))
                 : undefined,
             openNewer,
-            renew: (client, request) => http.api.renew(client, request),
+            askApi: (client, call) => http.api.askOverAmqp(client, call),
           },
         ),
       },

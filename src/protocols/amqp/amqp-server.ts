@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
 import { ClientConnections, type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
-import type { Renew } from './channel-renewal.ts';
+import type { AskApi } from './channel-requests.ts';
 import { AmqpConnection, type ConnectionDeps } from './connection.ts';
 import { type AmqpLimits, checkLimits, DEFAULT_LIMITS } from './limits.ts';
 import { ProtocolChoice } from './protocol-choice.ts';
@@ -9,8 +9,8 @@ import { ProtocolChoice } from './protocol-choice.ts';
 export interface AmqpServerDeps extends ServerDeps {
   /** Opens the connection of a client that sends the header of AMQP 1.0. */
   readonly openNewer?: OpenConnection;
-  /** Handles a client's request to renew leases. Undefined only for a server that runs without a node. */
-  readonly renew?: Renew;
+  /** Answers a client's request to the HTTP API. Undefined only for a server that runs without a node. */
+  readonly askApi?: AskApi;
 }
 
 const REFUSAL_TIMEOUT_MS = 2_000;

@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import { FAILURE_TRACE } from '../../message/death-headers.ts';
+import { DELAY_MAX_MS, numberIn } from '../../message/delay-header.ts';
 import { failureReason, REASON_BYTES_MAX } from '../../message/failure-reason.ts';
 import { textOf } from '../../message/field-table.ts';
 import { decodeProperties } from '../../message/properties.ts';
@@ -42,11 +43,14 @@ export function resultTag(
  * type `neutral`.
  */
 export const NEUTRAL = '';
+/** With this header in a neutral reason, a requeued message waits for this time, and uses no attempt. */
+const RETRY_AFTER = 'x-retry-after-ms';
 
 export interface Announced {
   readonly reason: string;
   /** The stack trace that the client has published with the failure reason, in the header `x-failure-trace`. */
   readonly stackTrace?: string | undefined;
+  readonly pauseMs?: number;
 }
 
 /** Reasons of failures. AMQP 0-9-1 has no field for them, so clients publish a reason right before they settle the delivery. */
@@ -61,7 +65,10 @@ export class AnnouncedReasons {
     const reason = isNeutral ? NEUTRAL : failureReason(decodeText(bytes.view(), 0, bytes.length));
     if (reason === undefined) return;
     this.#byTag ??= new Map();
-    this.#byTag.set(tag, { reason, stackTrace: stackTraceOf(textOf(headers?.get(FAILURE_TRACE))) });
+    const pause = isNeutral ? headers?.get(RETRY_AFTER) : undefined;
+    const pauseMs = Math.min(Math.ceil(pause === undefined ? 0 : numberIn(pause)), DELAY_MAX_MS);
+    const stackTrace = stackTraceOf(textOf(headers?.get(FAILURE_TRACE)));
+    this.#byTag.set(tag, pauseMs > 0 ? { reason, pauseMs } : { reason, stackTrace });
     if (this.#byTag.size > REASONS_MAX) this.#byTag.delete(this.#byTag.keys().next().value!);
   }
 

@@ -318,8 +318,9 @@ export class ChannelConsumers {
   #settled(consumer: ConsumerHandle, number: number, tag: number, asked: SettleHow): void {
     const { transaction } = this.#context;
     const told = asked === 'settle' ? this.#context.reasons.take(tag) : this.#reason;
-    const how = asked === 'settle' && told?.reason === NEUTRAL ? 'neutral' : asked;
-    const failure = told?.reason === NEUTRAL ? undefined : told;
+    const isPostponed = told?.pauseMs !== undefined && (asked === 'return' || asked === 'fail');
+    const how = isPostponed ? 'spare' : asked === 'settle' && told?.reason === NEUTRAL ? 'neutral' : asked;
+    const failure = told?.reason === NEUTRAL && !isPostponed ? undefined : told;
     if (transaction === undefined) this.#ranges.add(consumer, number, how, failure);
     else transaction.holdSettlement({ tag, consumer, number, how, failure });
   }

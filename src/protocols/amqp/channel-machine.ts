@@ -218,8 +218,8 @@ export class AmqpChannel implements ChannelContext, SessionListener {
     return this.#owner.receiptHolder;
   }
 
-  get renew(): ConnectionFacts['renew'] {
-    return this.#owner.renew;
+  get askApi(): ConnectionFacts['askApi'] {
+    return this.#owner.askApi;
   }
 
   deliverReply(reply: AmqpPublish): void {

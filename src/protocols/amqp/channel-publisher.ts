@@ -12,7 +12,7 @@ import { type AmqpError, amqpError, isAmqpError } from './amqp-error.ts';
 import { AmqpPublish } from './amqp-publish.ts';
 import { reasonTag, resultTag } from './announced-reasons.ts';
 import type { ChannelContext } from './channel-context.ts';
-import { isMarkedRenewal, RENEWAL_KEY, renewLeases, takesRenewals } from './channel-renewal.ts';
+import { answerRequest, isMarkedRenewal, takesRequest } from './channel-requests.ts';
 import { ChannelTransaction } from './channel-transaction.ts';
 import { ConfirmLedger } from './confirm-ledger.ts';
 import { ContentAssembler } from './content-assembler.ts';
@@ -49,9 +49,9 @@ export class ChannelPublisher {
   #reasonTag = 0;
   /** The delivery tag, if the client publishes the result or the progress of a message. */
   #result: ReturnType<typeof resultTag>;
-  #hasRenewalKey = false;
-  /** Whether the publish that is being received is a lease renewal. */
-  #isRenewal = false;
+  #mayBeRequest = false;
+  /** Whether the publish that is being received is a request to the HTTP API. */
+  #isRequest = false;
   #isMandatory = false;
   #hasEnded = false;
   #hasDroppedProgress = false;
@@ -118,21 +118,20 @@ export class ChannelPublisher {
   }
 
   /**
-   * Whether the publish that is being received is a failure reason, a job's result, progress or a lease renewal. These are accepted even
+   * Whether the publish that is being received is a failure reason, a job's result, progress or a request. These are accepted even
    * while other publishes are blocked, because the acknowledgement that follows them frees disk space.
    */
   get takesReason(): boolean {
-    return (this.#reasonTag > 0 || this.#result !== undefined || this.#isRenewal) && !this.#assembler.isIdle;
+    return (this.#reasonTag > 0 || this.#result !== undefined || this.#isRequest) && !this.#assembler.isIdle;
   }
 
-  /** Whether this `basic.publish` frame begins a failure reason, a job's result, progress or a lease renewal. */
+  /** Whether this `basic.publish` frame begins a failure reason, a job's result, progress or a request. */
   announcesReason({ bytes, start, end }: Frame): boolean {
     const targetAt = start + TARGET_OFFSET;
     if (bytes[targetAt] !== 0) return false;
     const keyAt = targetAt + 2;
     const key = decodeText(bytes, keyAt, Math.min(keyAt + bytes[targetAt + 1]!, end));
-    if (key === RENEWAL_KEY) return takesRenewals(this.#context);
-    return reasonTag('', key) > 0 || resultTag('', key) !== undefined;
+    return takesRequest(this.#context, key) || reasonTag('', key) > 0 || resultTag('', key) !== undefined;
   }
 
   /** Begins a message with basic.publish. */
@@ -153,9 +152,9 @@ export class ChannelPublisher {
       this.#routingKey = decodeText(bytes, routingKeyAt + 1, flagsAt);
       this.#reasonTag = reasonTag(this.#exchange, this.#routingKey);
       this.#result = resultTag(this.#exchange, this.#routingKey);
-      this.#hasRenewalKey = this.#exchange === '' && this.#routingKey === RENEWAL_KEY;
+      this.#mayBeRequest = this.#exchange === '' && this.#routingKey.startsWith('amq.');
     }
-    this.#isRenewal = this.#hasRenewalKey && takesRenewals(this.#context);
+    this.#isRequest = this.#mayBeRequest && takesRequest(this.#context, this.#routingKey);
     return undefined;
   }
 
@@ -185,10 +184,10 @@ export class ChannelPublisher {
     if (this.#confirms !== undefined) this.#confirmNow(this.#confirms.take());
   }
 
-  /** Renews the leases that the publish names. A renewal takes effect at once, even inside a transaction. */
-  #renew(request: AmqpPublish): AmqpError | undefined {
-    return renewLeases(this.#context, request, isAccepted => {
-      // The channel reads no frames during a renewal, so the next confirm sequence number still belongs to this publish.
+  /** A request takes effect at once, even inside a transaction. */
+  #request(request: AmqpPublish): AmqpError | undefined {
+    return answerRequest(this.#context, request, isAccepted => {
+      // The channel reads no frames during a request, so the next confirm sequence number still belongs to this publish.
       const sequence = this.#confirms?.take();
       if (sequence === undefined) return;
       if (isAccepted) this.confirmed(sequence, sequence);
@@ -222,8 +221,8 @@ export class ChannelPublisher {
     publish.bodyBytes = this.#assembler.bodyBytes;
     const wrong = this.#published.check(properties, 0, properties.length, this.#context.broker);
     if (wrong !== undefined) return this.#refusal(wrong);
-    if (this.#isRenewal || (this.#hasRenewalKey && isMarkedRenewal(this.#context, properties)))
-      return this.#renew(publish);
+    if (this.#isRequest || (this.#mayBeRequest && isMarkedRenewal(this.#context, publish)))
+      return this.#request(publish);
     publish.expirationMs = this.#published.expirationMs;
     const about = this.#result;
     const held = about && this.#context.held(about.tag);

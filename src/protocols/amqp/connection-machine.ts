@@ -16,7 +16,7 @@ import { shortened } from '../../message/text.ts';
 import { type AmqpError, amqpError, clientEnd, isAmqpError, replyCode, replyText } from './amqp-error.ts';
 import type { ConnectionFacts, Waiter } from './channel-context.ts';
 import { AmqpChannel, type ChannelOwner } from './channel-machine.ts';
-import type { Renew } from './channel-renewal.ts';
+import { type AskApi, callOf } from './channel-requests.ts';
 import { ConnectionHandshake, type HandshakeParts, unexpectedMethod } from './connection-handshake.ts';
 import { ContentMemory } from './content-memory.ts';
 import { refusedConnection, toAmqpError } from './error-text.ts';
@@ -59,7 +59,7 @@ export interface ConnectionHost extends Waiter {
 
 export interface ConnectionParts extends HandshakeParts {
   readonly broker: Broker;
-  readonly renew?: Renew | undefined;
+  readonly askApi?: AskApi | undefined;
 }
 
 type State = 'handshake' | 'running' | 'leaving' | 'closing' | 'ended';
@@ -76,7 +76,7 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
   readonly limits: AmqpLimits;
   readonly transactionMemory = { heldBytes: 0 };
   readonly contentMemory = new ContentMemory();
-  readonly renew: ConnectionFacts['renew'];
+  readonly askApi: ConnectionFacts['askApi'];
   readonly #broker: Broker;
   readonly #host: ConnectionHost;
   readonly #handshake: ConnectionHandshake;
@@ -100,9 +100,9 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
     this.limits = parts.limits;
     this.writer = parts.writer;
     this.#host = host;
-    const { renew, peerAddress } = parts;
-    this.renew =
-      renew && (request => renew({ identity: this.#handshake.identity, vhost: this.#vhost, peerAddress }, request));
+    const { askApi, peerAddress } = parts;
+    this.askApi =
+      askApi && (request => askApi({ identity: this.#handshake.identity, peerAddress }, callOf(this.#vhost, request)));
     this.#handshake = new ConnectionHandshake(parts, {
       wait: (answer, then) =>
         host.wait(answer, value => {
@@ -155,7 +155,7 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
     return this.#channels.isWorking;
   }
 
-  /** Whether a channel is receiving a job's result, a reason or a renewal, which an alarm must not hold. */
+  /** Whether a channel is receiving a job's result, a reason or a request, which an alarm must not hold. */
   get takesOutcome(): boolean {
     return this.#channels.takesOutcome;
   }

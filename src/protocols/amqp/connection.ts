@@ -10,7 +10,7 @@ import { KeepAlive } from '../socket/keep-alive.ts';
 import { loginDeadline } from '../socket/login-deadline.ts';
 import type { UploadBudget } from '../socket/upload-budget.ts';
 import { type AmqpError, amqpError, replyText } from './amqp-error.ts';
-import type { Renew } from './channel-renewal.ts';
+import type { AskApi } from './channel-requests.ts';
 import { type ConnectionHost, ConnectionMachine } from './connection-machine.ts';
 import { FrameParser } from './frame-parser.ts';
 import { FrameWriter } from './frame-writer.ts';
@@ -26,7 +26,7 @@ export interface ConnectionDeps {
   readonly pool: OutputPool;
   /** Undefined: large messages do not wait for room. */
   readonly uploads?: UploadBudget | undefined;
-  readonly renew?: Renew | undefined;
+  readonly askApi?: AskApi | undefined;
 }
 
 /** Output of this length can only be a heartbeat, because all methods are longer. */
@@ -64,7 +64,7 @@ export class AmqpConnection implements ConnectionHost, ClientProtocol, ClientCon
         link: peer.link,
         writer: this.output,
         certificate: peer.certificate,
-        renew: deps.renew,
+        askApi: deps.askApi,
       },
       this,
     );

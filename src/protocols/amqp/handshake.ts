@@ -6,7 +6,7 @@ import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type FieldTable, type FieldValue, text } from '../../message/field-table.ts';
 import { KNOWS_NUMBERS } from '../../message/publish-header.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
-import { TAKES_RENEWALS } from './channel-renewal.ts';
+import { KNOWS_JOB_QUEUES, TAKES_RENEWALS } from './channel-requests.ts';
 import type { AmqpLimits } from './limits.ts';
 import { type Mechanism, namesOf } from './mechanisms.ts';
 import type { MethodOf } from './methods.ts';
@@ -27,6 +27,7 @@ const CAPABILITIES = [
   'direct_reply_to',
   KNOWS_NUMBERS,
   TAKES_RENEWALS,
+  KNOWS_JOB_QUEUES,
 ] as const;
 
 /** The properties and capabilities of the client in connection.start-ok. */

@@ -10,7 +10,9 @@ interface Range {
 
 /** Whether two settlements can be merged into one range. One with a stack trace cannot, because the trace belongs to one message. */
 const isSame = (one: Announced | undefined, other: Announced | undefined): boolean =>
-  one?.reason === other?.reason && (one?.stackTrace ?? other?.stackTrace) === undefined;
+  one?.reason === other?.reason &&
+  one?.pauseMs === other?.pauseMs &&
+  (one?.stackTrace ?? other?.stackTrace) === undefined;
 
 /** Combines a consumer's settlements of consecutive numbers into one call, at `flush` or earlier, and keeps their order. */
 export class SettleRanges {

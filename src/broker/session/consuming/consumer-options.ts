@@ -1,3 +1,4 @@
+import { VERSIONS } from '../../../lib/versions.ts';
 import { roleOf } from '../../../message/shovel-tags.ts';
 import { workerWithRelease } from '../../arguments/consumer-arguments.ts';
 import { isStream } from '../../arguments/queue-type.ts';
@@ -83,7 +84,7 @@ export function consumerOptions(
     runsJobs: !request.autoAck && !isStream(queue.arguments) && !roleOf(request.tag).isCarrier,
     worker: name || undefined,
     // The returned messages of internal sessions did not fail.
-    settlements: new Settlements(worker && name),
+    settlements: new Settlements(worker && name, () => gateway.version >= VERSIONS.v2_0_0),
     taken: traffic.takenFrom(queueKind(queue)),
     isLimited: () => settings.of(queue).sharedLimit !== undefined,
     isTracked: () => settings.of(queue).track !== undefined,

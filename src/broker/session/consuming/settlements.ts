@@ -31,9 +31,11 @@ export function stackTraceFor({
 /** Translates settlements of clients for shards. */
 export class Settlements {
   readonly #worker: string;
+  readonly #maySpareLonger: () => boolean;
 
-  /** `worker`: see `SessionOptions`. */
-  constructor(worker: string) {
+  /** `worker`: see `SessionOptions`. `maySpareLonger`: whether all nodes read the delay of a spared message. */
+  constructor(worker: string, maySpareLonger = () => false) {
+    this.#maySpareLonger = maySpareLonger;
     this.#worker = worker;
   }
 
@@ -45,6 +47,7 @@ export class Settlements {
 
   /** `pauseMs` is the delay that the client wants before the next delivery. */
   of(how: SettleHow, pauseMs = 0): Settlement {
+    if (how === 'spare' && pauseMs > 0 && !this.#maySpareLonger()) return Settlement.released;
     return how === 'fail' && pauseMs > 0 ? Settlement.postponed : SETTLEMENTS[how];
   }
 
@@ -52,6 +55,7 @@ export class Settlements {
     // A plain acknowledgement has no delay or attempt to record. An acknowledgement with a reason goes on below, because its job has
     // failed, or is done with a remark.
     if (how === 'settle' && failure?.reason === undefined) return NO_TERMS;
+    if (how === 'spare' && failure?.pauseMs) return { pauseMs: failure.pauseMs };
     if (how === 'neutral' || how === 'take' || how === 'move' || how === 'spare' || how === 'end') return NO_TERMS;
     const { pauseMs = 0, reason = '', isRecorded = how !== 'release' } = failure ?? {};
     const isTold = isRecorded && this.#worker !== '';

@@ -29,3 +29,13 @@ it('releases messages without a failure', () => {
   expect([settlements.of('release'), settlements.of('release', 5)]).toEqual([Settlement.released, Settlement.released]);
   expect(settlements.termsOf('release', FAILURE).attempt).toBeUndefined();
 });
+
+it('releases a message that is spared with a delay, until all nodes read that delay', () => {
+  const [before, after] = [false, true].map(isRead => new Settlements('worker', () => isRead));
+  expect([before!.of('spare', 5), before!.of('spare'), after!.of('spare', 5)]).toEqual([
+    Settlement.released,
+    Settlement.spared,
+    Settlement.spared,
+  ]);
+  expect(after!.termsOf('spare', { pauseMs: 5 })).toEqual({ pauseMs: 5 });
+});

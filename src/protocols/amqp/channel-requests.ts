@@ -1,0 +1,117 @@
+/**
+ * A worker needs two calls of the HTTP API, and can make them over AMQP, by publishing to the default exchange: `amq.lease` renews leases
+ * (design rule R41), and `amq.job-queue` makes a queue a job queue. The HTTP API's handlers answer them. So both protocols have the same
+ * limits and permissions, and this file only passes the request and the answer along.
+ *
+ * The channel waits for the answer, so it has one request at a time.
+ */
+
+import type { Identity } from '../../broker/port/identity.ts';
+import { DEFAULT_EXCHANGE, REPLY_QUEUE } from '../../broker/port/names.ts';
+import { utf8Decode, utf8Encode } from '../../lib/bytes.ts';
+import type { FieldValue } from '../../message/field-table.ts';
+import { decodeProperties, encodeProperties } from '../../message/properties.ts';
+import { type AmqpError, amqpError } from './amqp-error.ts';
+import { AmqpPublish } from './amqp-publish.ts';
+import type { ChannelContext } from './channel-context.ts';
+import { toAmqpError } from './error-text.ts';
+
+const RENEWAL_KEY = 'amq.lease';
+const JOB_QUEUE_KEY = 'amq.job-queue';
+/** The server capability for `amq.job-queue`, and for deliveries that a consumer postpones (`announced-reasons.ts`). */
+export const KNOWS_JOB_QUEUES = 'warren.job_queues';
+/**
+ * The name of the server capability that tells clients that lease renewals are accepted. A client can also set it as a message's `type`,
+ * which marks the message as a renewal even if a queue named `amq.lease` exists.
+ */
+export const TAKES_RENEWALS = 'warren.amq.lease';
+
+/** A request to the HTTP API. `path` is the path below `/api/`. */
+export interface HttpCall {
+  readonly method: 'POST' | 'PUT';
+  readonly path: string;
+  readonly body: Uint8Array;
+}
+
+/** The HTTP API's response: its status code and its JSON body. */
+export interface HttpAnswer {
+  readonly status: number;
+  readonly json: string;
+}
+
+export type AskApi = (
+  client: { readonly identity: Identity; readonly peerAddress: string },
+  call: HttpCall,
+) => Promise<HttpAnswer>;
+
+/** Copies the body, because its buffers are reused (design rule R20). The body for `amq.job-queue` is the name of the queue. */
+export function callOf(vhost: string, request: Pick<AmqpPublish, 'routingKey' | 'body'>): HttpCall {
+  const [body, place] = [Buffer.concat(request.body), encodeURIComponent(vhost)];
+  if (request.routingKey === RENEWAL_KEY) return { method: 'POST', path: `warren/leases/${place}`, body };
+  const queue = encodeURIComponent(utf8Decode(body.subarray(0, NAME_READ_BYTES)));
+  return { method: 'PUT', path: `warren/job-queues/${place}/${queue}`, body: new Uint8Array(0) };
+}
+
+/** More than the longest name of a queue, so a name that is cut is still refused. */
+const NAME_READ_BYTES = 1_024;
+const OK = 200;
+const NOT_AUTHORISED = 401;
+
+/** Whether a publish with this routing key is a request. If an import of definitions has created a queue with that name, it goes there. */
+export const takesRequest = ({ askApi, session }: ChannelContext, key: string): boolean =>
+  (key === RENEWAL_KEY || key === JOB_QUEUE_KEY) && askApi !== undefined && session.queueId(key) === undefined;
+
+/** Whether the message's `type` marks it as a renewal. That works even if a queue named `amq.lease` exists. */
+export const isMarkedRenewal = (
+  { askApi }: ChannelContext,
+  { exchange, routingKey, properties }: AmqpPublish,
+): boolean =>
+  routingKey === RENEWAL_KEY &&
+  exchange === DEFAULT_EXCHANGE &&
+  askApi !== undefined &&
+  decodeProperties(properties)?.type === TAKES_RENEWALS;
+
+/**
+ * Makes the call, and sends the answer to the request's `replyTo`. If the client cannot be answered there, it does nothing and returns
+ * an error. `decided` is called with the outcome before the answer is sent.
+ */
+export function answerRequest(
+  context: ChannelContext,
+  request: AmqpPublish,
+  decided: (isAccepted: boolean) => void,
+): AmqpError | undefined {
+  const { replyTo, correlationId } = decodeProperties(request.properties)!;
+  const reply = new AmqpPublish();
+  reply.exchange = DEFAULT_EXCHANGE;
+  reply.routingKey = replyTo ?? '';
+  if (replyTo === REPLY_QUEUE) {
+    if (context.replyTo === undefined) return amqpError('precondition-failed', 'fast reply consumer does not exist');
+  } else if (replyTo) {
+    // Check that the client itself may publish to `replyTo`. Otherwise it could use requests to write to any queue.
+    const refused = context.session.checkPublish(reply);
+    if (refused !== undefined) return toAmqpError(refused);
+  }
+  const key = request.routingKey;
+  context.wait(context.askApi!(request), answer => {
+    decided(answer.status === OK);
+    if (!replyTo) {
+      if (answer.status !== OK) context.fail(refusalOf(key, answer));
+      return;
+    }
+    const headers = new Map<string, FieldValue>([['status', { type: 'int32', value: answer.status }]]);
+    const body = utf8Encode(answer.json);
+    const correlation = correlationId === undefined ? {} : { correlationId };
+    reply.properties = encodeProperties({ contentType: 'application/json', ...correlation, headers });
+    reply.body.push(body);
+    reply.bodyBytes = body.length;
+    if (replyTo === REPLY_QUEUE) context.deliverReply(reply);
+    // Drop the reply if this node has lost contact with the cluster, and so must not publish. The client then repeats the request.
+    else if (context.broker.mayFinish) context.session.publish(reply);
+  });
+  return undefined;
+}
+
+function refusalOf(key: string, { status, json }: HttpAnswer): AmqpError {
+  const { reason } = JSON.parse(json) as { readonly reason: string };
+  return amqpError(status === NOT_AUTHORISED ? 'access-refused' : 'precondition-failed', `${key}: ${reason}`);
+}
