@@ -2,7 +2,6 @@
 
 import json
 import os
-import shlex
 import shutil
 import signal
 import subprocess
@@ -22,11 +21,6 @@ LIMIT_SECONDS = 60
 
 class Unforeseen(Exception):
     pass
-
-
-def warren(*words):
-    program = os.path.join(os.path.dirname(__file__), "../../bin/warren.js")
-    subprocess.run(["node", program, *words], check=True, stdout=subprocess.DEVNULL)
 
 
 TASKS = """
@@ -49,7 +43,6 @@ def make_report(self, month, seconds=0):
 
 @behaviours.add("celery-finds-results-without-another-server")
 def _():
-    warren(*shlex.split(samples["docs/use/frameworks/celery.md, Celery"])[1:])
     examples = os.path.join(os.path.dirname(__file__), "../../examples/celery")
     with tempfile.TemporaryDirectory() as folder:
         shop = f"from celery import Celery\napp = Celery('shop', broker={urls})\n{TASKS}"

@@ -80,7 +80,12 @@ await runAcceptance('The package for Celery', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-celery-'));
   const cwd = join(folder, 'sources');
   cpSync(join(ROOT, 'integrations/celery'), cwd, { recursive: true });
-  const cluster = await DevCluster.start({ restartAfterMs: AWAY_MS, hasTls: true });
+  // A result of this size needs two requests.
+  const cluster = await DevCluster.start({
+    restartAfterMs: AWAY_MS,
+    hasTls: true,
+    environment: { WARREN_MESSAGE_BYTES_MAX: '15000000' },
+  });
   const ports = {
     amqp: cluster.nodes.map(node => node.amqp),
     amqpTls: cluster.nodes.map(node => node.amqpTls),

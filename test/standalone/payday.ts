@@ -36,7 +36,7 @@ import { delay, eventually, nowMs, waitAtMost } from '../harness/waiting.ts';
  *     [--faults kill,stop,isolated,restart] [--outage 20] [--pool prefork] [--prefetch N] [--no-leases]
  *
  * `--outage` is in seconds, and 0 leaves it out. `--pool` is for Celery; `--prefetch` is for Spring. The nodes have an HTTP
- * port only if Celery or Go needs it for renewals. `--no-leases` takes the leases from these two, which makes the test fail.
+ * port only if Celery or Go needs it. `--no-leases` takes the leases from these two, which makes the test fail.
  */
 const { values } = parseArgs({
   options: {
@@ -81,6 +81,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   celery: {
     name: 'Celery',
     queue: 'celery',
+    // For its results.
     needsHttp: true,
     prepare() {
       const python = providePython();

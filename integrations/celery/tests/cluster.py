@@ -82,6 +82,7 @@ class Proxy:
 
     After `abandon`, only the open connections hang, as at a load balancer with one silent node.
     While `refuses` is set, it closes each new connection. It drops each piece of data that contains `swallows`.
+    It cuts all connections once, instead of passing a piece that contains `cuts_at`.
     """
 
     def __init__(self, stack, port):
@@ -91,7 +92,7 @@ class Proxy:
         self._hangs = threading.Event()
         self.hang = self._hangs.set
         self.refuses = False
-        self.swallows = None
+        self.swallows = self.cuts_at = None
         self._abandoned = set()
         self.address = f"127.0.0.1:{self._server.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
@@ -141,7 +142,10 @@ class Proxy:
     def _copy(self, source, target):
         with suppress(OSError):
             while data := source.recv(65_536):
-                if self._is_passing(source) and not (self.swallows and self.swallows in data):
+                if self.cuts_at and self.cuts_at in data:
+                    self.cuts_at = None
+                    self.cut()
+                elif self._is_passing(source) and not (self.swallows and self.swallows in data):
                     self._passed.append(data)
                     target.sendall(data)
         with suppress(OSError):
@@ -165,6 +169,8 @@ def worker(settings, processes=2, pool="prefork", package=None, more=()):
     `package` is the folder with another release of `warren_celery`. `more` has further options.
     """
     environment = {**os.environ, "C_FORCE_ROOT": "1", "SHOP_SETTINGS": json.dumps(settings)}
+    if ":" in pool:
+        environment["CELERY_CUSTOM_WORKER_POOL"], pool = pool, "custom"
     if package:
         environment["PYTHONPATH"] = package
     options = ["-P", pool, "-c", str(processes), "-n", f"{uuid.uuid4()}@test"]

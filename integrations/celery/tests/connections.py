@@ -156,7 +156,7 @@ class Workers(LeaseScene):
                 results = [self.app.AsyncResult(str(i)) for i in range(5)]
                 for result in results:
                     dispatcher.send("task-succeeded", uuid=result.id)
-                internals.drop_old_events(dispatcher, 2)
+                self.assertEqual(internals.drop_old_events(dispatcher, 2), 3)
                 dispatcher.producer.revive(connection.default_channel)
                 dispatcher.flush()
                 until("event", lambda results=results, is_told=is_told: is_told(results[-1]))

@@ -17,7 +17,6 @@ class LeaseScene(Scene):
         self.log = f"{self.file}.log"
         self.leased = {
             **self.settings,
-            "leases": True,
             "broker_url": [self.vhost.url(scheme, self.proxy.address), *self.vhost.urls[1 : 1 + has_other_node]],
             "result_backend": f"warren_celery:Results+{http}://127.0.0.1:{ports[1] + 10_000}",
             **settings,

@@ -76,7 +76,7 @@ class Returned(Scene):
             self.work(result_backend=f"warren_celery:Results{url}")
             for queue in "old", "celery":
                 target = Queue(queue, no_declare=True)
-                result = self.s("text", 14_000_000).apply_async(task_id="again", queue=target)
+                result = self.s("text", 15_000_000).apply_async(task_id="again", queue=target)
             with self.assertRaisesRegex(warren_celery.ResultTooLarge, "has succeeded"):
                 result.get(timeout=LIMIT_SECONDS)
 
@@ -134,6 +134,7 @@ class Chords(Scene):
         self.work()
         self.s("add", 1, 1).delay().get(timeout=LIMIT_SECONDS)
         slow = self.s("add", 1, 1).set(countdown=6) | self.s("add", 1)
+        self.vhost.declare("nowhere", {"x-max-length": 0})
         lost = self.s("add", 1, 1).set(queue=Queue("nowhere", no_declare=True))
         for last in slow, lost:
             chord([self.s("add", 1, 1), last], self.s("write", self.file)).delay()

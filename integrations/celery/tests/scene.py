@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from contextlib import ExitStack
 
-from cluster import DEDUPLICATION, Vhost, until, worker
+from cluster import DEDUPLICATION, PERMISSIONS, Vhost, administer, until, worker
 from shop import lines, make_app
 
 
@@ -20,8 +20,12 @@ class Scene(unittest.TestCase):
         self.settings = {"broker_url": self.vhost.urls, **settings}
         self.app = make_app(self.settings)
 
-    def work(self, **settings):
-        self.stack.enter_context(worker({**self.settings, **settings}))
+    def forbid_job_queue(self):
+        permissions = {**PERMISSIONS, "configure": r"^(?!celery\.failed$)"}
+        administer("PUT", "permissions", self.vhost.name, self.vhost.user, body=permissions)
+
+    def work(self, *more, **settings):
+        self.stack.enter_context(worker({**self.settings, **settings}, more=more))
 
     def s(self, name, *args, **kwargs):
         return self.app.tasks[name].s(*args, **kwargs)

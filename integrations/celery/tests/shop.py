@@ -10,9 +10,9 @@ from functools import partial
 from pathlib import Path
 from types import MappingProxyType, SimpleNamespace
 
-import celery
 from billiard.connection import Connection
 from celery import Celery, Task, group, signals
+from celery.concurrency import solo
 from celery.exceptions import Reject
 from celery.worker.request import Request
 from kombu import Queue
@@ -55,6 +55,10 @@ def pause_in_next_outcome(file):
         send(pipe, data[len(data) // 2 :])
 
     Connection._send = send_halves
+
+
+class OwnPool(solo.TaskPool):
+    """The package has no leases for a pool that it does not know."""
 
 
 class Careless(Task):
@@ -143,6 +147,10 @@ def make_app(settings):
     ]
     if "send_seconds" in settings:
         warren_celery.attempts.SEND_SECONDS = settings["send_seconds"]
+    if "outage_seconds" in settings:
+        warren_celery.attempts.OUTAGE_SECONDS = settings["outage_seconds"]
+    if "api_seconds" in settings:
+        warren_celery.api.OUTAGE_SECONDS = settings["api_seconds"]
     if "silence_seconds" in settings:
         warren_celery.hung_nodes.SILENCE_SECONDS = settings["silence_seconds"]
     if "frame_bytes_min" in settings:
@@ -150,10 +158,14 @@ def make_app(settings):
     if "waits_when_ready" in settings:
         signals.worker_ready.connect(partial(wait_when_ready, settings["waits_when_ready"]), weak=False)
     app.conf.update({"task_queues": queues, "result_chord_retry_interval": 0.2, **settings})
-    warren_celery.setup(app, leases=settings.get("leases", False), stack_traces=settings.get("stack_traces", True))
+    warren_celery.setup(app, leases=settings.get("leases"), stack_traces=settings.get("stack_traces", True))
 
     def task(**options):
         return lambda function: app.task(name=function.__name__, shared=False, **options)(function)
+
+    @task()
+    def length(value):
+        return len(value)
 
     @task()
     def add(a, b):
@@ -336,7 +348,13 @@ def make_app(settings):
             raise ValueError("the card has expired")
         if end == "retries":
             raise self.retry(countdown=0)
-        return "returned"
+        if end == "retries and returns" and not self.request.retries:
+            self.retry(countdown=0, throw=False)
+        if end == "is replaced":
+            return self.replace(add.s(1, 2))
+        if end == "publishes":
+            write.delay("published", f"{file}-next")
+        return "x" * 100_000 if end == "returns much" else "returned"
 
     @task()
     def poison(file):
@@ -372,6 +390,4 @@ def make_app(settings):
 
 if "SHOP_SETTINGS" in os.environ:
     app = make_app(json.loads(os.environ["SHOP_SETTINGS"]))
-    if version := app.conf.get("pretended_release"):
-        celery.VERSION, celery.__version__ = tuple(version), ".".join(map(str, version))
     app.set_default()

@@ -52,12 +52,13 @@ class Incidents(Scene):
 
     def test_retries_run_now_and_have_their_traces(self):
         self.open()
-        self.work(leases=True)
+        self.work()
         self.check_retries()
 
     def test_the_same_without_job_states_and_leases(self):
         self.open(track=None, result_backend="cache+memory://")
-        self.work()
+        self.forbid_job_queue()
+        self.work(leases=False)
         self.check_retries()
 
     def test_traces_can_be_switched_off(self):

@@ -1,12 +1,13 @@
 """A running task outlasts the connection of its worker. `leased.py` has the tests that take longer."""
 
-from cluster import until
+from cluster import CLUSTER, Proxy, until
 from lease_scene import LeaseScene
+from shop import lines
 
 
 class Leases(LeaseScene):
     def test_each_outcome_reaches_the_queue_after_the_connection_is_lost(self):
-        for pool in "prefork", "threads":
+        for pool in "prefork", "threads", "gevent":
             self.open()
             self.start(pool)
             ends = "returns", "raises", "retries"
@@ -42,10 +43,46 @@ class Leases(LeaseScene):
                 self.check_no_lease_is_left()
                 self.assertEqual((len(self.runs("declined")), self.dead_letters()), (1, 0))
 
-    def test_a_task_whose_retry_is_never_sent_is_dead_lettered(self):
-        self.retry_without_a_node(send_seconds=1)
-        until("dead letter", self.dead_letters)
-        self.assertEqual(len(self.logged("The retry of task")), 1)
+    def test_an_outage_fails_no_task_that_has_done_its_work(self):
+        """Refusals are given up much sooner than this outage ends."""
+        self.open()
+        http = Proxy(self.stack, CLUSTER["amqp"][1] + 10_000)
+        self.start(
+            "threads",
+            6,
+            send_seconds=0.1,
+            api_seconds=0.5,
+            result_backend=f"warren_celery:Results+http://{http.address}",
+        )
+        ends = "retries", "retries and returns", "is replaced", "publishes", "returns much"
+        results = [self.hold(end, end) for end in ends]
+        results.append(self.hold("linked", link=self.s("write", self.file)))
+        for proxy in self.proxy, http:
+            proxy.refuses = True
+            proxy.cut()
+        self.let_go(*ends, "linked")
+        until("waits", lambda: len(self.logged("is not sent yet")) == 6)
+        refused = len(self.proxy.accepted_at)
+        until("further tries", lambda: len(self.proxy.accepted_at) > refused + 30)
+        self.proxy.refuses = http.refuses = False
+        self.assertEqual([self.end_of(one)[0] for one in results], ["done"] * 6)
+        values = [one.get(timeout=60) for one in results]
+        self.assertEqual((values[0], values[2], len(values[4])), ("retried", 3, 100_000))
+        until("next steps", lambda: lines(self.file) and self.runs("publishes-next"))
+        self.assertEqual([len(self.runs(end)) for end in (*ends[2:], "linked")], [1] * 4)
+        self.assertEqual(self.dead_letters(), 0)
+
+    def test_a_task_whose_time_ends_in_an_outage_is_requeued_with_its_value(self):
+        self.open()
+        self.start(outage_seconds=1)
+        linked, retried = self.hold("linked", link=self.s("write", self.file)), self.hold("declined", "retries")
+        self.proxy.refuses = True
+        self.proxy.cut()
+        self.let_go("linked", "declined")
+        until("the end of the waits", lambda: len(self.logged("waits no longer")) == 2)
+        self.proxy.refuses = False
+        self.assertEqual([self.end_of(one)[0] for one in (linked, retried)], ["done"] * 2)
+        self.assertEqual((until("step", lambda: lines(self.file)), len(self.runs("linked"))), (["returned"], 1))
 
     def test_without_a_lease_no_retry_is_sent_beside_the_requeued_task(self):
         self.retry_without_a_node(leases=False)

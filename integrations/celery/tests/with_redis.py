@@ -8,6 +8,7 @@ from celery import chord, group
 from celery.exceptions import BackendError, ChordError
 from cluster import LIMIT_SECONDS, administer, until
 from scene import Scene
+from shop import lines
 
 
 class RedisScene(Scene):
@@ -48,6 +49,23 @@ class WithRedis(RedisScene):
         with self.assertRaisesRegex(BackendError, "has succeeded"):
             result.get(timeout=LIMIT_SECONDS)
         self.assertEqual(self.end_of(result), ("done", None))
+
+    def test_a_task_whose_time_limit_ends_before_the_claim_of_a_dead_worker_sends_the_body_later(self):
+        backend = self.app.backend
+        last = self.s("held", self.file, "returns").set(time_limit=4)
+        result = chord([last], self.s("length")).delay()
+        backend.client.set(backend.get_key_for_group(result.parent.id, ".c"), "of a dead worker", ex=15)
+        Path(f"{self.file}.go").touch()
+        self.assertEqual((result.get(timeout=LIMIT_SECONDS), len(lines(self.file)), self.dead_letters()), (1, 1, 0))
+
+    def test_an_expired_task_is_revoked(self):
+        result = self.s("add", 1, 2).apply_async(expires=-1)
+        until("state", lambda: result.state == "REVOKED")
+
+    def test_a_revocation_keeps_the_state_of_a_task_that_runs_elsewhere(self):
+        self.app.backend.mark_as_started("elsewhere")
+        self.app.control.revoke("elsewhere", reply=True, limit=1, timeout=LIMIT_SECONDS)
+        self.assertEqual(self.app.backend.get_state("elsewhere"), "STARTED")
 
     def test_late_states_do_not_replace_the_end_of_a_task(self):
         self.check_late_states()

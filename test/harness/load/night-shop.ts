@@ -190,12 +190,10 @@ export class NightShop {
     for (const [at, { nodes, root = ROOT }] of workers.entries()) {
       const name = `worker-${at + 1}`;
       const isPresent = root === ROOT;
-      const code = sample('frameworks/celery.md, Worker')
-        .replace(', leases=True', argument => (isPresent ? argument : ''))
-        .replace(
-          /10\.0\.0\.(\d):5672/g,
-          (_, number) => `127.0.0.1:${this.#cluster.node(nodes[number % nodes.length]!).amqp}`,
-        );
+      const code = sample('frameworks/celery.md, Worker').replace(
+        /10\.0\.0\.(\d):5672/g,
+        (_, number) => `127.0.0.1:${this.#cluster.node(nodes[number % nodes.length]!).amqp}`,
+      );
       const folder = join(directory, name);
       mkdirSync(folder);
       writeFileSync(join(folder, 'shop.py'), code);

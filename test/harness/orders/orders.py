@@ -1,7 +1,6 @@
 """The Celery application of `npm run long -- orders`. As a program, it executes the requests in its input."""
 
 import builtins
-import inspect
 import json
 import os
 import socket
@@ -26,8 +25,7 @@ app.conf.task_queues = [
 ]
 app.conf.task_publish_retry_policy = {"max_retries": 100}
 # The package of an earlier release has no leases, and the second runs of its tasks are reported.
-KNOWS_LEASES = "leases" in inspect.signature(warren_celery.setup).parameters
-warren_celery.setup(app, **({"leases": True} if KNOWS_LEASES else {}))
+warren_celery.setup(app, leases=True)
 if SETUP.get("outageSeconds"):
     warren_celery.api.OUTAGE_SECONDS = SETUP["outageSeconds"]
 

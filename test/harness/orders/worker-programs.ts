@@ -58,7 +58,7 @@ export const celerySample =
   (python: string, pool: string, { cluster, bank, queue, slots, hasLeases }: WorkerOptions): WorkerProgram =>
   (nodes, name) => {
     const sample = samplesIn('python').get('docs/use/frameworks/celery.md, Worker')!;
-    const changes = { '"jobs"': `"${queue}"`, 'leases=True': `leases=${hasLeases ? 'True' : 'False'}` };
+    const changes = { '"jobs"': `"${queue}"`, 'setup(app)': hasLeases ? 'setup(app)' : 'setup(app, leases=False)' };
     const charge = `import socket
 
 def charge(order):

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any
 
 from amqp import ResourceLocked
-from celery import Celery, bootsteps
+from celery import bootsteps
 from celery.worker.consumer import Control
 from kombu.exceptions import InconsistencyError
 
@@ -66,7 +66,3 @@ class AwaitingControl(bootsteps.StartStopStep):
             self._warned_at = self._left
             return True
         return False
-
-
-def await_control_queue(app: Celery) -> None:
-    app.steps["consumer"].add(AwaitingControl)

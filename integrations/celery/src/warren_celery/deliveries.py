@@ -9,6 +9,7 @@ connection is lost. A renewal names the open deliveries and these settlements. T
 import json
 import logging
 import select
+import sys
 import threading
 import time
 from base64 import b64encode
@@ -26,8 +27,8 @@ logger = logging.getLogger(__name__)
 # The settlements that are kept while the connection lasts. The task of an older one can run again.
 SETTLED_MAX = 1000
 SETTLED_BYTES_MAX = 2_000_000
-# The maximum size of the settlements (acks and rejects) in one HTTP request that renews a lease. Jobs whose settlements
-# do not fit are reported as running until the next request. By default, nginx refuses a request above 1 MB.
+# The maximum size of the settlements (acks and rejects) in one renewal. Jobs whose settlements do not fit are reported
+# as running until the next one.
 OUTCOME_BYTES_MAX = 500_000
 # A lease that all nodes have refused for this time has expired.
 REFUSED_SECONDS = 30.0
@@ -85,7 +86,9 @@ class Link:
         if descriptor < 0:
             self.lose()
         elif hasattr(select, "poll"):
-            poll = select.poll()
+            # The `poll` of gevent cannot wait for a closed socket alone.
+            patched = sys.modules.get("gevent.monkey")
+            poll = patched.get_original("select", "poll")() if patched else select.poll()
             poll.register(descriptor, getattr(select, "POLLRDHUP", select.POLLHUP))
             if poll.poll(0):
                 self.lose()
@@ -137,6 +140,8 @@ class Delivery:
         self._settle("ack", partial(self._channel.basic_ack, tag))
 
     def basic_reject(self, tag: int, requeue: bool) -> None:
+        if self._told.get("outcome") == "neutral":
+            self._told["outcome"] = "release"
         self._settle("requeue" if requeue else "reject", partial(self._channel.basic_reject, tag, requeue))
 
     def _settle(self, outcome: str, write: Callable[[], object]) -> None:
@@ -222,6 +227,11 @@ class Lease:
     def is_idle_for(self, seconds: float) -> bool:
         with self._lock:
             return not self._open and (not self._settled or time.monotonic() > self._settled_at + seconds)
+
+    def outcomes(self) -> set[str]:
+        """The kinds of outcome that the broker may not have yet."""
+        with self._lock:
+            return {entry["outcome"] for entry, _ in self._settled.values()}
 
     def renew(self, post: Post, lost_at: float) -> None:
         """Repeats the request until all outcomes are reported, the newest first."""

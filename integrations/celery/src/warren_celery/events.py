@@ -17,7 +17,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from celery import Celery, bootsteps
+from celery import bootsteps
 from celery.worker.consumer import Events
 
 from . import hung_nodes, internals
@@ -47,6 +47,7 @@ class KeepingEvents(bootsteps.StartStopStep):
         self._timer: Any = None
         self._is_managed = self._was_enabled = self._is_lost = False
         self._asks_at = self._connects_at = 0.0
+        self._dropped = 0
 
     def create(self, consumer: Any) -> None:
         for step in consumer.steps:
@@ -106,7 +107,13 @@ class KeepingEvents(bootsteps.StartStopStep):
 
         self._timer = timer = consumer.timer.call_after(CHECK_SECONDS, tend)
 
+    def _report_dropped(self) -> None:
+        if self._dropped:
+            logger.warning("The worker has dropped %d events while it could not send them.", self._dropped)
+        self._dropped = 0
+
     def stop(self, consumer: Any) -> None:
+        self._report_dropped()
         timer, self._timer = self._timer, None
         if timer is not None:
             consumer.timer.cancel(timer)
@@ -122,7 +129,10 @@ class KeepingEvents(bootsteps.StartStopStep):
     def _tend(self, dispatcher: Any, pause_factor: int) -> None:
         connection, was_lost, began = dispatcher.connection, self._is_lost, time.monotonic()
         if was_lost:
-            internals.drop_old_events(dispatcher, UNSENT_EVENTS_MAX)
+            dropped = internals.drop_old_events(dispatcher, UNSENT_EVENTS_MAX)
+            if dropped and not self._dropped:
+                logger.warning("The worker has more than %d unsent events, and drops the oldest.", UNSENT_EVENTS_MAX)
+            self._dropped += dropped
             if began < self._connects_at:
                 return
         try:
@@ -133,6 +143,7 @@ class KeepingEvents(bootsteps.StartStopStep):
             with dispatcher.mutex:
                 self._check(connection)
             self._is_lost = False
+            self._report_dropped()
         except Exception as error:
             if not was_lost:
                 logger.warning("The worker has lost its connection for events, and replaces it. %s", named(error))
@@ -155,7 +166,3 @@ class KeepingEvents(bootsteps.StartStopStep):
         if time.monotonic() >= self._asks_at:
             self._asks_at = time.monotonic() + hung_nodes.SILENCE_SECONDS / 2
             hung_nodes.ask_or_leave(inner)
-
-
-def keep_events(app: Celery) -> None:
-    app.steps["consumer"].add(KeepingEvents)

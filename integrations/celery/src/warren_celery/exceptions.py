@@ -7,7 +7,6 @@ stack traces and results, which operators and other programs read.
 """
 
 import sys
-from collections.abc import Callable
 from contextlib import suppress
 from functools import reduce
 from typing import Any
@@ -16,12 +15,11 @@ from celery.utils.serialization import UnpickleableExceptionWrapper
 from kombu.utils.encoding import safe_repr
 
 from . import internals
+from .internals import Call
 from .reasons import text_of
 
 # The key that marks a stored exception whose only argument is the text of the original.
 TEXT_ONLY = "warren_text_only"
-
-Call = Callable[..., Any]
 
 
 def carries_objects(error: BaseException) -> bool:

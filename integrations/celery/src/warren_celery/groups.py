@@ -7,7 +7,7 @@ from typing import Any
 
 from celery import Celery, states
 
-from .internals import cached_meta, report_failed_members
+from .internals import Call, cached_meta, report_failed_members
 
 # The methods of a group that ask each member for its state.
 METHODS = ("ready", "waiting", "successful", "failed", "completed_count", "maybe_throw")
@@ -52,7 +52,7 @@ def tasks_of(group: Any) -> Iterator[Any]:
         yield from tasks_of(member) if hasattr(member, "results") else [member]
 
 
-def _with_members(method: Callable[..., Any]) -> Callable[..., Any]:
+def _with_members(method: Call) -> Call:
     @wraps(method)
     def together(group: Any, *args: Any, **kwargs: Any) -> Any:
         if current_members.get() is not None:

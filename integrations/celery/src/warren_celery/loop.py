@@ -11,7 +11,7 @@ from functools import cache
 from typing import Any
 
 from amqp import PreconditionFailed, RecoverableConnectionError
-from celery import Celery, bootsteps
+from celery import bootsteps
 
 from . import internals
 
@@ -47,7 +47,3 @@ class GoingOn(bootsteps.Step):
                 raise AcknowledgementTimeout(error.reply_text) from error
 
         consumer.loop = run
-
-
-def keep_loop_going(app: Celery) -> None:
-    app.steps["consumer"].add(GoingOn)

@@ -19,7 +19,7 @@ def check_switches(given: Mapping[str, object], earlier: Mapping[str, object] | 
     """`earlier` has the options of the first call of `setup` for the application, if this is a later one."""
     for name, value in given.items():
         # A text from the environment, such as "false", would count as true.
-        if not isinstance(value, bool):
+        if not isinstance(value, bool) and (name, value) != ("leases", None):
             raise TypeError(f"The option '{name}' of warren_celery.setup must be True or False, not {value!r}.")
         if earlier is not None and earlier[name] != value:
             raise ImproperlyConfigured(

@@ -4,17 +4,15 @@ import logging
 import time
 import zlib
 from base64 import b64decode, b64encode
-from contextlib import suppress
 from itertools import islice
 from typing import Any
 
 from celery import signals, states
-from celery.exceptions import TimeoutError
-from celery.utils.time import maybe_iso8601, maybe_make_aware
 from kombu.utils.encoding import ensure_bytes
 
 from .api import WarrenError
-from .chords import BROKEN, FIRST_SECONDS, GROWING, PATIENCE_SECONDS, POLL, header_tasks
+from .chords import BROKEN, FIRST_SECONDS, GROWING, IS_OVER, MEMBERS, PATIENCE_SECONDS, POLL, header_tasks
+from .ids import RESTARTED, header_of
 from .results import Results
 
 logger = logging.getLogger(__name__)
@@ -28,9 +26,6 @@ CARRIED_BYTES_MAX = 4 * 1024 * 1024
 # The pauses of a poll grow with its size, so that it publishes this many bytes a second.
 BYTES_PER_SECOND = 10_000
 PAUSE_SECONDS_MAX = 60
-# The first poll waits for the results until this time after it was due, unless the chord has more tasks than this.
-WAIT_SECONDS = 0.075
-AWAITED_MAX = 20
 # The number of unfinished tasks in which a poll looks for a sign of life.
 SEARCHED_MAX = 200
 # A worker warns after each such number of polls, which usually take an hour.
@@ -68,11 +63,14 @@ def _pause_since(since: float) -> float:
 
 
 def _read_ahead(poll: Any, backend: Results, kwargs: dict[str, Any]) -> None:
+    group_id, body = poll.request.args[:2]
+    if MEMBERS in body["options"] and not header_of(poll.request, RESTARTED) and backend.is_body_sent(group_id):
+        poll.request.update({IS_OVER: True})
+        return
     values = backend.decode(zlib.decompress(b64decode(kwargs[CARRIED]))) if CARRIED in kwargs else {}
     poll.request.warren_values = values
     if SINCE not in kwargs and BROKEN not in kwargs:
         kwargs[SINCE] = time.time()
-        _await_results(poll, backend, values)
         return
     age, kept_seconds = time.time() - kwargs.setdefault(SINCE, time.time()), backend.kept_seconds()
     if BROKEN not in kwargs and age < kept_seconds / 2:
@@ -87,18 +85,6 @@ def _read_ahead(poll: Any, backend: Results, kwargs: dict[str, Any]) -> None:
         unfinished = islice((task for task in tasks if str(task.id) not in values), SEARCHED_MAX)
         may_live = backend.may_be_untracked() or any(_shows_life(backend, task) for task in unfinished)
         poll.request.warren_is_stalled = not may_live
-
-
-def _await_results(poll: Any, backend: Results, values: dict[str, Any]) -> None:
-    """Saves a quick chord its further polls. A poll that comes late does not wait, because the workers are busy."""
-    request = poll.request
-    if not request.eta or not request.kwargs.get(GROWING) or len(request.kwargs["result"]) > AWAITED_MAX:
-        return
-    seconds = WAIT_SECONDS - max(0, time.time() - maybe_make_aware(maybe_iso8601(request.eta)).timestamp())
-    with suppress(TimeoutError):
-        for task_id, meta in backend.get_many([str(one.id) for one in header_tasks(poll) if seconds > 0], seconds):
-            if meta["status"] == states.SUCCESS:
-                values[task_id] = meta["result"]
 
 
 def _carry(poll: Any, backend: Results) -> None:

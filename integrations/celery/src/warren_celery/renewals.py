@@ -1,13 +1,20 @@
 """The thread that renews the leases of a worker's lost connections, at any node."""
 
+import json
 import logging
 import math
 import threading
 import time
+from contextlib import suppress
 from functools import partial
+from typing import Any
 
-from .api import Api, Unavailable, WarrenError, path_of, reason_of
-from .deliveries import Delivery, Entry, Link
+from amqp import AccessRefused, NotAllowed
+
+from . import internals
+from .api import REPEATED, Unavailable, WarrenError, reason_of
+from .asking import ask
+from .deliveries import Delivery, Entry, Lease, Link
 from .reasons import named
 
 logger = logging.getLogger(__name__)
@@ -24,37 +31,45 @@ ANSWER_SECONDS = 4.0
 PAUSE_SECONDS = 0.1
 # Outcomes that no node has taken for this time are dropped, and their tasks run again.
 REPORT_SECONDS = 3600.0
-# A worker that exits waits this long for its last renewal.
+# A worker that exits waits this long for its last renewal. A warm shutdown waits on while it has outcomes of tasks.
 EXIT_SECONDS = 10.0
 
 
 class Renewals:
-    def __init__(self, api: Api) -> None:
-        self.api = api
+    def __init__(self, connection: Any) -> None:
+        # The heartbeat limits each wait for a node that hangs (`hung_nodes.py`).
+        self._broker = connection.clone(connect_timeout=ANSWER_SECONDS, heartbeat=int(ANSWER_SECONDS / 2))
         self._links: list[Link] = []
         self._wake = threading.Event()
         self._thread = threading.Thread(target=self._run, name="warren-leases", daemon=True)
-        self._is_ending = False
         self._is_failing = False
         self._asks_at = time.monotonic() + ASK_SECONDS
 
     def post(self, deliveries: list[Entry], ask: bool = False) -> dict[str, int]:
-        """Returns the acknowledgement timeout of each receipt that is leased."""
-        path = path_of("warren", "leases", self.api.address.vhost)
-        # One node can refuse what the others accept, as during an upgrade.
-        for _ in self.api.address.nodes:
+        """Returns the acknowledgement timeout of each receipt that is leased. Tries each node once."""
+        errors: list[WarrenError] = []
+        for _ in self._broker.alt or [self._broker]:
             try:
-                status, answer = self.api.ask("POST", path, {"deliveries": deliveries, "ask": ask})
-            except Unavailable:
-                raise
-            except WarrenError as untrusted:
-                refusal: WarrenError = Unavailable(str(untrusted))
-                continue
-            if status == 200 and isinstance(answer, dict):
-                return {one["receipt"]: one["timeout_ms"] for one in answer["leased"]}
-            refusal = WarrenError(f"{self.api.address} renews no leases: {reason_of(status, answer)}")
-            self.api.change_node()
-        raise refusal
+                status, answer = self._ask_node(json.dumps({"deliveries": deliveries, "ask": ask}))
+                if status == 200:
+                    return {one["receipt"]: one["timeout_ms"] for one in answer["leased"]}
+                is_refused, why = status not in REPEATED, reason_of(status, answer)
+            except Exception as error:
+                is_refused, why = isinstance(error, (AccessRefused, NotAllowed)), named(error)
+            errors.append((WarrenError if is_refused else Unavailable)(f"{self._broker.host}: {why}"))
+            self._broker.maybe_switch_next()
+        # One node can refuse what the others accept, as during an upgrade.
+        raise next((one for one in errors if isinstance(one, Unavailable)), errors[0])
+
+    def _ask_node(self, request: str) -> tuple[int, Any]:
+        connection = self._broker.transport.establish_connection()
+        try:
+            answer = ask(connection, "amq.lease", request, ANSWER_SECONDS)
+            with suppress(Exception):
+                connection.close()
+            return answer
+        finally:
+            connection.collect()
 
     def wake(self) -> None:
         self._wake.set()
@@ -66,7 +81,12 @@ class Renewals:
 
     def deliveries(self) -> list[Delivery]:
         """The open deliveries of all connections."""
-        return [one for link in self._all() for lease in list(link.leases.values()) for one in lease.deliveries()]
+        return [one for lease in self._leases() for one in lease.deliveries()]
+
+    def _leases(self) -> list[Lease]:
+        return [
+            one for link in self._all() for one in list(link.leases.values()) if not one.is_idle_for(REPORT_SECONDS)
+        ]
 
     def _all(self) -> list[Link]:
         return list(self._links)
@@ -77,21 +97,29 @@ class Renewals:
             link.lose()
         for delivery in self.deliveries():
             delivery.lease.release(delivery)
-        self._is_ending = True
         self.wake()
-        if self._thread.is_alive():
-            self._thread.join(EXIT_SECONDS)
+        patient_at, has_said = time.monotonic() + EXIT_SECONDS, False
+        while outcomes := {one for lease in self._leases() for one in lease.outcomes()}:
+            if time.monotonic() > patient_at:
+                if outcomes == {"release"} or internals.is_cold_shutdown():
+                    return
+                if not has_said:
+                    logger.warning(
+                        "The worker exits when a node has its last outcomes, or these tasks would run again."
+                    )
+                has_said = True
+            time.sleep(PAUSE_SECONDS / 4)
 
     def _run(self) -> None:
-        renewed_at, is_last = -math.inf, False
-        while not is_last:
+        renewed_at = -math.inf
+        while True:
             is_woken = self._wake.wait(CHECK_SECONDS)
             self._wake.clear()
-            is_last, now = self._is_ending, time.monotonic()
+            now = time.monotonic()
             for link in self._all():
                 link.check_socket()
                 link.forget_stored()
-            if is_woken or is_last or now >= renewed_at + RENEW_SECONDS:
+            if is_woken or now >= renewed_at + RENEW_SECONDS:
                 renewed_at = now
                 # The newest lease is the most urgent, because it may last only 5 seconds.
                 for link in reversed(self._all()):
@@ -100,7 +128,7 @@ class Renewals:
                 self._asks_at = now + ASK_SECONDS
                 for link in self._all():
                     self._ask(link)
-            if is_woken and not is_last:
+            if is_woken:
                 time.sleep(PAUSE_SECONDS)
 
     def _ask(self, link: Link) -> None:

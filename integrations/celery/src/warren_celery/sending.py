@@ -3,10 +3,14 @@
 from typing import Any
 
 from celery import Celery, uuid
+from celery.backends.base import DisabledBackend
 
 from .attempts import prepare_retry, send_patiently
+from .chords import POLL
+from .confirms import SEQUENCE, publishing
 from .countdowns import deferring
-from .ids import give_id, running_request
+from .ids import RESTARTED, give_id, header_of, running_request
+from .results import Results
 from .retries import count_free_attempts
 from .revoking import announce_if_revoked
 
@@ -28,6 +32,9 @@ def send_task(
     parent = running_request(app)
     options["headers"] = dict(options.get("headers") or {})
 
+    # The poll of a chord copies the headers of the body, and a replayed poll must send the body again.
+    if name == POLL or (parent and header_of(parent, RESTARTED)):
+        options["headers"].pop(SEQUENCE, None)
     if options.get("retries"):
         prepare_retry(options["headers"])
     # The order matters: `count_free_attempts` corrects `options["retries"]`, from which `give_id` builds the message
@@ -42,4 +49,7 @@ def send_task(
             announce_if_revoked(app, {**options, "id": task_id, "task": name, "args": args, "kwargs": kwargs})
         return result
 
-    return send_patiently(app, task_id, options.get("producer"), publish)
+    # Other backends learn only from a worker that a task has expired, so its queue must not drop it.
+    is_awaited = options.get("expires") is not None and not options.get("ignore_result")
+    with publishing(options["message_id"], is_awaited and not isinstance(app.backend, (Results, DisabledBackend))):
+        return send_patiently(app, task_id, options, publish)

@@ -1,7 +1,13 @@
-"""The results of one queue, as bytes by id."""
+"""The results of one queue, as bytes by id.
 
+A result that is too large for one request is stored in pieces, under keys that have its digest. Its own key then has
+the list of these keys, which is written last.
+"""
+
+import json
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
+from hashlib import sha256
 from typing import Any, NamedTuple
 
 from .api import Api, NoResults, WarrenError, path_of, reason_of
@@ -10,6 +16,9 @@ from .api import Api, NoResults, WarrenError, path_of, reason_of
 SMALL_RESULT_BYTES = 64 * 1024
 # The limit of the broker for one request.
 IDS_MAX = 1000
+# The size of a piece. A request has at most 20 MB, in base64.
+PIECE_BYTES = 14_000_000
+IN_PIECES = "application/x-warren-pieces"
 
 
 class Stored(NamedTuple):
@@ -27,6 +36,12 @@ class Store:
 
     def write(self, key: str, payload: bytes, content_type: str, is_final: bool = False) -> bool:
         """Has no effect, and returns false, if the key has a final result."""
+        if len(payload) > PIECE_BYTES:
+            starts, digest = range(0, len(payload), PIECE_BYTES), sha256(payload).hexdigest()[:16]
+            keys = [f"{key}#piece-{digest}-{at}" for at in starts]
+            for piece_key, at in zip(keys, starts, strict=True):
+                self.write(piece_key, payload[at : at + PIECE_BYTES], "application/octet-stream")
+            payload, content_type = json.dumps(keys).encode(), IN_PIECES
         body = {
             "payload": b64encode(payload).decode(),
             "payload_encoding": "base64",
@@ -36,27 +51,29 @@ class Store:
         return self._ask("PUT", self._path(key), body) is None
 
     def delete(self, key: str) -> None:
-        self._ask("DELETE", self._path(key))
+        pieces = [piece for one in self._ask("GET", self._path(key))["results"] for piece in _pieces_of(one)]
+        for one in key, *pieces:
+            self._ask("DELETE", self._path(one))
 
-    def read(self, keys: Sequence[str]) -> dict[str, Stored]:
-        """Returns the results that exist."""
+    def read(self, keys: Sequence[str], needs_all: bool = False) -> dict[str, Stored]:
+        """Returns the results that exist. With `needs_all`, reads no further page once a result is missing."""
         found: dict[str, Stored] = {}
         at = 0
-        while at < len(keys):
+        while at < len(keys) and not (needs_all and len(found) < at):
             answer = self._ask("POST", self._path(), {"ids": keys[at : at + IDS_MAX]})
-            found.update(_results(answer))
+            found.update(self._results(answer))
             at += answer["read"]
         return found
 
     def wait(self, key: str, known: Stored | None, seconds: float) -> Stored | None:
         """Returns the result as soon as it differs from the known one, or after this time."""
         query = f"?wait={seconds:.3f}" + ("" if known is None else f"&version={known.version}")
-        return _results(self._ask("GET", self._path(key) + query, wait=seconds)).get(key)
+        return self._results(self._ask("GET", self._path(key) + query, wait=seconds)).get(key)
 
     def read_with_states(self, key: str) -> tuple[Stored | None, list[dict[str, Any]] | None]:
         """Also returns the states of the message with this id, unless the result is final."""
         answer = self._ask("GET", f"{self._path(key)}?states=true")
-        return _results(answer).get(key), answer.get("states")
+        return self._results(answer).get(key), answer.get("states")
 
     def kept_seconds(self) -> float:
         """The time for which the queue keeps a result."""
@@ -64,7 +81,17 @@ class Store:
 
     def bytes_max(self) -> int:
         """The size of the largest result that the queue stores at present."""
-        return int(self._ask("POST", self._path(), {"ids": []}).get("bytes_max", SMALL_RESULT_BYTES))
+        return int(self._ask("POST", self._path(), {"ids": []}).get("node_bytes_max", SMALL_RESULT_BYTES))
+
+    def _results(self, answer: Any) -> dict[str, Stored]:
+        """Leaves out a result whose pieces have expired."""
+        found = {}
+        for one in answer["results"]:
+            keys = _pieces_of(one)
+            if len(pieces := self.read(keys)) == len(keys):
+                payload = b"".join(pieces[key].payload for key in keys) if keys else payload_of(one)
+                found[one["id"]] = Stored(payload, one["version"])
+        return found
 
     def _path(self, *key: str) -> str:
         return path_of("warren", "results", self._api.address.vhost, self._queue, *key)
@@ -82,8 +109,8 @@ class Store:
         raise WarrenError(f"{self._api.address} has refused a request for results: {reason}")
 
 
-def _results(answer: Any) -> dict[str, Stored]:
-    return {one["id"]: Stored(payload_of(one), one["version"]) for one in answer["results"]}
+def _pieces_of(result: dict[str, Any]) -> list[str]:
+    return list(json.loads(payload_of(result))) if result.get("content_type") == IN_PIECES else []
 
 
 def payload_of(result: dict[str, Any]) -> bytes:
