@@ -8,7 +8,7 @@
 
 import type { Identity } from '../../broker/port/identity.ts';
 import { DEFAULT_EXCHANGE, REPLY_QUEUE } from '../../broker/port/names.ts';
-import { utf8Decode, utf8Encode } from '../../lib/bytes.ts';
+import { concatBytes, utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 import { decodeProperties, encodeProperties } from '../../message/properties.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
@@ -46,7 +46,7 @@ export type AskApi = (
 
 /** Copies the body, because its buffers are reused (design rule R20). The body for `amq.job-queue` is the name of the queue. */
 export function callOf(vhost: string, request: Pick<AmqpPublish, 'routingKey' | 'body'>): HttpCall {
-  const [body, place] = [Buffer.concat(request.body), encodeURIComponent(vhost)];
+  const [body, place] = [concatBytes(request.body), encodeURIComponent(vhost)];
   if (request.routingKey === RENEWAL_KEY) return { method: 'POST', path: `warren/leases/${place}`, body };
   const queue = encodeURIComponent(utf8Decode(body.subarray(0, NAME_READ_BYTES)));
   return { method: 'PUT', path: `warren/job-queues/${place}/${queue}`, body: new Uint8Array(0) };

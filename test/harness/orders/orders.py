@@ -24,7 +24,6 @@ app.conf.task_queues = [
     for name, arguments in SETUP["queues"].items()
 ]
 app.conf.task_publish_retry_policy = {"max_retries": 100}
-# The package of an earlier release has no leases, and the second runs of its tasks are reported.
 warren_celery.setup(app, leases=True)
 if SETUP.get("outageSeconds"):
     warren_celery.api.OUTAGE_SECONDS = SETUP["outageSeconds"]
