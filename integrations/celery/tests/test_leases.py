@@ -26,6 +26,9 @@ class Leases(LeaseScene):
         self.open()
         self.start(pool, **settings)
         result = self.hold("declined", "retries")
+        if settings.get("leases") is not False:
+            # A lease that was renewed once outlasts this outage.
+            self.cut(1)
         self.proxy.refuses = True
         self.proxy.cut()
         self.let_go("declined")
@@ -43,28 +46,31 @@ class Leases(LeaseScene):
                 self.check_no_lease_is_left()
                 self.assertEqual((len(self.runs("declined")), self.dead_letters()), (1, 0))
 
+    def start_with_proxies(self, *args, **settings):
+        """Returns the proxies through which the worker publishes and stores results. Its leases need neither."""
+        self.open()
+        amqp, http = Proxy(self.stack, CLUSTER["amqp"][1]), Proxy(self.stack, CLUSTER["amqp"][1] + 10_000)
+        urls = {
+            "broker_write_url": self.vhost.url("amqp", amqp.address),
+            "result_backend": f"warren_celery:Results+http://{http.address}",
+        }
+        self.start(*args, **urls, **settings)
+        return amqp, http
+
     def test_an_outage_fails_no_task_that_has_done_its_work(self):
         """Refusals are given up much sooner than this outage ends."""
-        self.open()
-        http = Proxy(self.stack, CLUSTER["amqp"][1] + 10_000)
-        self.start(
-            "threads",
-            6,
-            send_seconds=0.1,
-            api_seconds=0.5,
-            result_backend=f"warren_celery:Results+http://{http.address}",
-        )
+        amqp, http = self.start_with_proxies("threads", 6, send_seconds=0.1, api_seconds=0.5)
         ends = "retries", "retries and returns", "is replaced", "publishes", "returns much"
         results = [self.hold(end, end) for end in ends]
         results.append(self.hold("linked", link=self.s("write", self.file)))
-        for proxy in self.proxy, http:
+        for proxy in amqp, http:
             proxy.refuses = True
             proxy.cut()
         self.let_go(*ends, "linked")
         until("waits", lambda: len(self.logged("is not sent yet")) == 6)
-        refused = len(self.proxy.accepted_at)
-        until("further tries", lambda: len(self.proxy.accepted_at) > refused + 30)
-        self.proxy.refuses = http.refuses = False
+        refused = len(amqp.accepted_at)
+        until("further tries", lambda: len(amqp.accepted_at) > refused + 30)
+        amqp.refuses = http.refuses = False
         self.assertEqual([self.end_of(one)[0] for one in results], ["done"] * 6)
         values = [one.get(timeout=60) for one in results]
         self.assertEqual((values[0], values[2], len(values[4])), ("retried", 3, 100_000))
@@ -73,14 +79,13 @@ class Leases(LeaseScene):
         self.assertEqual(self.dead_letters(), 0)
 
     def test_a_task_whose_time_ends_in_an_outage_is_requeued_with_its_value(self):
-        self.open()
-        self.start(outage_seconds=1)
+        amqp, _ = self.start_with_proxies(outage_seconds=1)
         linked, retried = self.hold("linked", link=self.s("write", self.file)), self.hold("declined", "retries")
-        self.proxy.refuses = True
-        self.proxy.cut()
+        amqp.refuses = True
+        amqp.cut()
         self.let_go("linked", "declined")
-        until("the end of the waits", lambda: len(self.logged("waits no longer")) == 2)
-        self.proxy.refuses = False
+        until("the end of the waits", lambda: len(self.logged("waits no longer")) >= 2)
+        amqp.refuses = False
         self.assertEqual([self.end_of(one)[0] for one in (linked, retried)], ["done"] * 2)
         self.assertEqual((until("step", lambda: lines(self.file)), len(self.runs("linked"))), (["returned"], 1))
 
