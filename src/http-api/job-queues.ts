@@ -14,11 +14,15 @@ export type JobCounts = {
   readonly running: number;
   /** The messages in the dead-letter queue. */
   readonly failed: number;
+  /** The jobs that were done within the time of the queue's history. Absent without a history. */
+  readonly done?: number;
   readonly paused: boolean;
 };
 
 /** A job in a list. `payload` has the job's data, and is absent if the data is larger than 512 KiB. */
 export type ListedJob = Partial<Payload> & {
+  /** The value to send as `after` to continue behind this job. */
+  readonly cursor?: string;
   readonly id?: string;
   /** The key that the job was published with, or the id of its schedule. */
   readonly key?: string;
@@ -45,4 +49,28 @@ export type RetriedJobs = {
    * The number of jobs that were made ready to run again. Absent while the retry is in progress; repeat the request until it is present.
    */
   readonly retried?: number;
+};
+
+export type PurgedJobs = {
+  /** The number of deleted jobs. Absent while the deletion is in progress; repeat the request until it is present. */
+  readonly purged?: number;
+};
+
+/** A schedule of a job queue. */
+export type JobSchedule = {
+  /** The name without that of the queue. */
+  readonly name: string;
+  readonly cron?: string | undefined;
+  readonly every?: string | undefined;
+  readonly zone?: string | undefined;
+  readonly missed?: 'none' | 'last' | 'all' | undefined;
+  /** The key of its jobs. */
+  readonly id?: string | undefined;
+  /** The name of its jobs. */
+  readonly job_name?: string | undefined;
+  /** The data of its jobs. */
+  readonly body: string;
+  readonly paused: boolean;
+  /** The time of the next run, in milliseconds since 1970. Absent if there is none, or the schedule is paused. */
+  readonly next_at?: number | undefined;
 };

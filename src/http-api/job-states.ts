@@ -23,6 +23,9 @@ export type JobStateName = (typeof JOB_STATES)[number];
 export const QUEUED_JOB_STATES = ['waiting', 'running', ...DELAYED_STATES, 'failed'] as const;
 export type QueuedJobState = (typeof QUEUED_JOB_STATES)[number];
 
+/** The states of the jobs that can be deleted by their state. A running job must be cancelled instead. */
+export const PURGED_STATES = ['waiting', 'delayed', ...DELAYED_STATES, 'failed'] as const;
+
 /** The states of a message in a queue, as lists of queues and messages show them. */
 export const QUEUED_STATES = ['ready', 'unacked', 'resting'] as const;
 export type QueuedState = (typeof QUEUED_STATES)[number];

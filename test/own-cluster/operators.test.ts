@@ -179,6 +179,7 @@ const COMMANDS: Readonly<Record<string, Command | string>> = {
   'PUT /warren/job-queues/:vhost/:queue': 'declares a queue, and changes its settings as a policy does',
   'POST /warren/job-queues/:vhost/:queue/list': 'only reads',
   'POST /warren/job-queues/:vhost/:queue/retry': 'starts the bulk operation of a redrive or a retry',
+  'POST /warren/job-queues/:vhost/:queue/purge': 'starts the bulk operation of a deletion',
   'PUT /warren/job-queues/:vhost/:queue/pause': 'gives the same order as the pause of operators',
   'DELETE /warren/job-queues/:vhost/:queue/pause': 'gives the same order as the resume of operators',
   'PUT /warren/job-queues/:vhost/:queue/schedules/:name': 'changes a schedule only',

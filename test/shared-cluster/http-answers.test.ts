@@ -82,6 +82,7 @@ const OTHER_NAMES: { [Route in keyof Answers]?: Record<string, string> } = {
 
 const OTHER_BODIES: { [Route in keyof Answers]?: object } = {
   'POST warren/queues/:vhost/:queue/dry-run': { operation: 'retry' },
+  'POST warren/job-queues/:vhost/:queue/purge': { state: 'failed', request_id: 'two' },
   'POST warren/job-queues/:vhost/:queue/retry': { state: 'failed', request_id: 'one' },
   'DELETE warren/delays/:vhost/:exchange': {},
   'DELETE warren/dead-letters/:vhost': {},

@@ -13,11 +13,16 @@ export interface DropReport extends DroppingQueue {
   readonly total: number | undefined;
 }
 
-/** Leaves out deleted queues. */
-export function droppingQueuesOf({ deadLetters, replicas, volatileMachine }: ClusterNode, max: number): DropReport[] {
+/** Leaves out deleted queues, and the failed jobs that the settings of their job queue do not keep. */
+export function droppingQueuesOf(node: ClusterNode, max: number): DropReport[] {
+  const { deadLetters, nodeSession, replicas, volatileMachine } = node;
   const { topology } = replicas.metadata.machine;
   return deadLetters.dropping
     .list(max, id => topology.queueById(id) !== undefined)
+    .filter(({ id, why }) => {
+      const { keptFailed = {} } = nodeSession?.settings.policies.ofQueue(topology.queueById(id)!) ?? {};
+      return !((why === 'expired' && 'message-ttl' in keptFailed) || (why === 'maxlen' && 'max-length' in keptFailed));
+    })
     .map(({ why, ...drops }) => {
       const { home } = topology.queueById(drops.id)!;
       const machine = home.kind === 'shard' ? replicas.shard(home.group)?.machine : volatileMachine;

@@ -59,6 +59,8 @@ export interface ListRequest {
 }
 
 export interface JobRow {
+  /** The value of `after` with which a list continues behind this job. */
+  readonly cursor: string;
   readonly id: string | undefined;
   readonly properties: BasicProperties;
   /** The job's body. Undefined if it is too large for a list. */
@@ -91,7 +93,7 @@ export class JobOverview {
 
   /** Returns the number of jobs in each state, without reading messages. A job on its way to the dead-letter queue is not counted. */
   async counts(queue: QueueRecord): Promise<Result<JobCounts>> {
-    const markOf = (one: QueueRecord) => leaderAnswer(this.#deps, 'queue-mark', one, {});
+    const markOf = (one: QueueRecord) => leaderAnswer(this.#deps, 'queue-mark', one, { countsDone: one === queue });
     const letters = this.#queueOf('failed', queue);
     const [own, dead] = await Promise.all([markOf(queue), letters && markOf(letters)]);
     if (!own.ok) return own;
@@ -99,7 +101,15 @@ export class JobOverview {
     const countsIn = ({ ready, unacked, delayed }: QueueMark) => ({ ready, unacked, resting: delayed });
     const jobs = countJobs(countsIn(own.value), dead ? lengthOf(countsIn(dead.value)) : 0);
     const { waiting, delayed, running } = jobs;
-    return succeeded({ waiting, delayed, running, failed: jobs.failed, paused: own.value.isPaused });
+    const { done, isPaused: paused } = own.value;
+    return succeeded({
+      waiting,
+      delayed,
+      running,
+      failed: jobs.failed,
+      ...(done !== undefined && { done }),
+      paused,
+    });
   }
 
   /** Returns one page of jobs. All jobs of a page have the same source: the queue, its dead-letter queue, or its history. */
@@ -215,7 +225,8 @@ export class JobOverview {
   ): Promise<Result<JobRow>> {
     const block = decodeMessageBlock(row.block);
     const [id, properties] = [trackedIdOf(block.properties), decodeProperties(block.properties) ?? {}];
-    const job = { id, properties, body: row.block.length < row.length ? undefined : block.body };
+    const cursor = `${source}:${positionText({ priority: row.priority, position: row.position + 1 })}`;
+    const job = { cursor, id, properties, body: row.block.length < row.length ? undefined : block.body };
     if (source === 'done') {
       const { state = 'done', attempts = 1 } = row.status ?? {};
       return succeeded({ ...job, state: (STATE_NAMES[state] ?? state) as ListedState, attempts, reason: undefined });

@@ -89,7 +89,8 @@ function otherTarget({ name }: QueueRecord, settings: ReadonlyMap<string, QueueS
   ];
 }
 
-function limitsOfFailedQueue({ topology, settings: { policies } }: Gateway, { vhost, name }: QueueRecord): string[] {
+function limitsOfFailedQueue({ topology, settings: { policies } }: Gateway, jobs: QueueRecord): string[] {
+  const { vhost, name } = jobs;
   // An import may create the queue later.
   const queue = topology.queue(vhost, failedQueueOf(name)) ?? {
     vhost,
@@ -100,11 +101,17 @@ function limitsOfFailedQueue({ topology, settings: { policies } }: Gateway, { vh
   const effective = policies.argumentsOf(queue, sources);
   const ofPolicies = effectiveDefinition(policies.ofQueue(queue));
   const drops = (textOf(effective.get('x-overflow')) ?? 'drop-head') === 'drop-head';
-  return ['message-ttl', 'expires', ...(drops ? ['max-length', 'max-length-bytes'] : [])]
-    .filter(key => effective.has(`x-${key}`))
+  const isGiven = (key: string): boolean => sources.get(`x-${key}`) === 'job settings';
+  const given = policies.ofQueue(jobs).jobs?.given ?? {};
+  const replaced = Object.entries({ 'keep-failed': 'message-ttl', 'keep-failed-max': 'max-length' })
+    .filter(([setting, key]) => setting in given && !isGiven(key))
+    .map(([setting]) => `'${setting}' is overridden by a limit of queue '${queue.name}'`);
+  const removing = ['message-ttl', 'expires', ...(drops ? ['max-length', 'max-length-bytes'] : [])]
+    .filter(key => effective.has(`x-${key}`) && !isGiven(key))
     .map(key => {
       const setting = sources.get(`x-${key}`) === 'argument' ? undefined : ofPolicies.get(key);
       const why = setting === undefined ? `the argument 'x-${key}'` : `'${key}' of ${sourceText(setting)}`;
       return `${why} removes dead letters from queue '${queue.name}'`;
     });
+  return [...replaced, ...removing];
 }

@@ -1,3 +1,4 @@
+import { unsupportedSetting } from '../../broker/policies/job-settings.ts';
 import { parseJson } from '../../broker/policies/json-value.ts';
 import { isPolicy, JOB_SETTINGS, type Parameter } from '../../broker/policies/parameter-records.ts';
 import { parsePolicy } from '../../broker/policies/policy.ts';
@@ -21,7 +22,9 @@ function laterPart(parameter: Parameter, version: number): string | undefined {
     const later = shovel.ok ? shovel.value.source.table?.addresses.find(({ since }) => since > version) : undefined;
     return later && `sslmode=${later.sslMode}`;
   }
-  const settings = component === JOB_SETTINGS ? Object(parseJson(value)) : {};
-  const key = unsupportedKey(isPolicy(parameter) ? (parsePolicy(parameter)?.definition ?? {}) : settings, version);
+  const key =
+    component === JOB_SETTINGS
+      ? unsupportedSetting(Object(parseJson(value)), version)
+      : unsupportedKey((isPolicy(parameter) && parsePolicy(parameter)?.definition) || {}, version);
   return key && `'${key}'`;
 }

@@ -11,6 +11,8 @@ export interface QueueMark {
   readonly delayed: number;
   /** The number of unacknowledged messages. */
   readonly unacked: number;
+  /** The number of done jobs in the queue's history, if the question has asked for it. */
+  readonly done?: number | undefined;
   /** Whether the queue is paused. */
   readonly isPaused: boolean;
   /** The number of messages that operators have moved to other queues since the declaration. */

@@ -22,6 +22,8 @@ export interface Matched {
   readonly operatorPolicy: Policy | undefined;
   /** Only for job queues. */
   readonly jobs?: JobSettings | undefined;
+  /** Only for `NAME.failed`: the limits that the settings of its job queue give it. */
+  readonly keptFailed?: JsonObject;
   /** The queue is a job queue or its `NAME.failed`, so a length limit refuses new messages by default. */
   readonly holdsJobs?: true;
 }
@@ -57,10 +59,11 @@ const settingsOfJobs = (source: SettingSource, settings: JsonObject): Setting[] 
  * The settings of each policy except the operator policy: by priority, and at equal priority those of the ordinary policy first. Given job
  * settings precede the policies with a negative priority.
  */
-function rankedSettings({ policy, additive = [], jobs }: Matched): Setting[][] {
+function rankedSettings({ policy, additive = [], jobs, keptFailed }: Matched): Setting[][] {
   const all = additive.map(one => settingsIn(ADDITIVE_POLICY, one));
   if (policy !== undefined)
     all.splice(additive.filter(one => one.priority > policy.priority).length, 0, settingsIn(POLICY, policy));
+  if (keptFailed !== undefined) all.push(settingsOfJobs('job settings', keptFailed));
   if (jobs === undefined) return all;
   const stronger = [policy, ...additive].filter(one => one !== undefined && one.priority >= 0);
   all.splice(stronger.length, 0, settingsOfJobs('job settings', jobs.given));

@@ -9,6 +9,7 @@ import { effectiveArguments, effectiveDefinition, type Matched, type SettingSour
 import { ofFailedQueue } from './failed-queue-policies.ts';
 import { jobSettingsFault, jobSettingsOf } from './job-settings.ts';
 import { type JsonObject, parseJson } from './json-value.ts';
+import { withKeptFailed } from './kept-failed-jobs.ts';
 import {
   ADDITIVE_POLICY,
   OPERATOR_POLICY,
@@ -122,11 +123,16 @@ export class Policies {
     const type = queueType(table);
     const found = this.#match(vhost, name, ({ applyTo, notOf }) => isForQueues(applyTo, type) && !notOf.has(type));
     const matched = type === 'stream' ? found : this.#sparingJobs(queue, found);
-    const parameter = type === 'stream' ? undefined : this.#parameters.jobSettings(queue);
+    const stored = type === 'stream' ? undefined : this.#jobSettings(queue);
+    if (stored === undefined) return matched;
+    return { ...matched, jobs: jobSettingsOf(queue, stored, matched, this.#parameters.clusterVersion) };
+  }
+
+  #jobSettings(queue: Pick<PolicyTarget, 'vhost' | 'name'>): JsonObject | undefined {
+    const parameter = this.#parameters.jobSettings(queue);
     const stored = parameter && parseJson(parameter.value);
     // Earlier releases stored any value in this component.
-    if (stored === undefined || jobSettingsFault(stored) !== undefined) return matched;
-    return { ...matched, jobs: jobSettingsOf(queue, stored as JsonObject, matched, this.#parameters.clusterVersion) };
+    return stored === undefined || jobSettingsFault(stored) !== undefined ? undefined : (stored as JsonObject);
   }
 
   /** Keeps the policies from deleting jobs, if the queue is a job queue or its `NAME.failed`. */
@@ -136,8 +142,11 @@ export class Policies {
     const source = queueOfFailed(name);
     if (source !== undefined) {
       const own = parameters.get({ vhost, component: QUEUE_SETTINGS, name });
-      if (parameters.jobSettings({ vhost, name: source }) !== undefined || hasFailedJobs(own))
-        return ofFailedQueue(matched, declared, policy => (policy as Compiled).matcher.matches(source));
+      if (parameters.jobSettings({ vhost, name: source }) !== undefined || hasFailedJobs(own)) {
+        const spared = ofFailedQueue(matched, declared, policy => (policy as Compiled).matcher.matches(source));
+        const hasOwnLength = declared.has('x-max-length') || declared.has('x-max-length-bytes');
+        return withKeptFailed(spared, this.#jobSettings({ vhost, name: source }) ?? {}, hasOwnLength);
+      }
     }
     return parameters.jobSettings({ vhost, name }) === undefined ? matched : { ...matched, holdsJobs: true };
   }

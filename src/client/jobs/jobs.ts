@@ -8,6 +8,7 @@ import { pathOf } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import type { OnConfirm } from '../publishing/publisher.ts';
 import type { Broker } from '../queues/broker.ts';
+import { publishAll } from '../queues/publish-all.ts';
 import { Queue, WAIT, type WaitOptions } from '../queues/queue.ts';
 import type { AsJson } from '../values/arriving-types.ts';
 import { type Checks, callback, checked, milliseconds, nonEmptyText, noOptions, shortText } from '../values/checks.ts';
@@ -16,13 +17,14 @@ import { JSON_TYPE, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import { inSpan } from '../values/tracing.ts';
 import { CheckedPublishes } from './checked-publishes.ts';
 import type { Job } from './job.ts';
-import { jsonOfData, parsedData } from './job-data.ts';
+import { jsonOfData, knownData, parsedData } from './job-data.ts';
 import { type Declaration, declareJobQueue, type EffectiveArguments } from './job-declaration.ts';
 import {
   type JobCounts,
   type JobFilter,
   JobQueueRoutes,
   type ListedJob,
+  type PurgeFilter,
   type RetryFilter,
 } from './job-queue-routes.ts';
 import { addRetryHeaders, attemptsOf, RETRY_RULES, type RetryRules } from './retry-rules.ts';
@@ -71,6 +73,20 @@ export interface ScheduleOptions {
   readonly id?: string;
   /** The name of the schedule's jobs, which handlers find in `job.name`. */
   readonly name?: string;
+}
+
+/** A schedule, as `Jobs.schedules` returns it. */
+export interface ListedSchedule<Data = unknown> {
+  /** The name that `Jobs.schedule` was given. */
+  readonly name: string;
+  /** The options that `Jobs.schedule` was given. */
+  readonly times: ScheduleOptions;
+  /** The data of its jobs. It is undefined if it is not JSON, or does not match the schema. */
+  readonly data: Data | undefined;
+  /** When its next job is published. It is undefined if the schedule is paused, or has no further time. */
+  readonly nextAt: Date | undefined;
+  /** Whether an operator, a restore or an import has paused the schedule. */
+  readonly isPaused: boolean;
 }
 
 const { group, priority, headers, signal } = PUBLISH;
@@ -139,7 +155,7 @@ export class JobHandle<Result = unknown> {
  * data. Handlers get `Handled`, which is the schema's output, or else `Data` as it arrives in JSON. They return `Result`.
  */
 export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJson<Data>> {
-  /** The queue that stores the jobs. Use it to purge the jobs, or to bind the queue to an exchange. */
+  /** The queue that stores the jobs. Use it to bind the queue to an exchange. */
   readonly queue: Queue;
   /** The dead-letter queue `NAME.failed`. Use it to purge the failed jobs. */
   readonly failed: Queue;
@@ -172,6 +188,22 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
    */
   publish(data: Input, options?: JobOptions): Promise<JobHandle<Result>> {
     return mayBeUnawaited('publish', this.#publish(data, options), this.#broker.link.notices);
+  }
+
+  /**
+   * Publishes a job for each item of an array or a generator, in their order and in constant memory. `optionsOf` returns the options of
+   * each job. Resolves with the number of items, duplicates included, when all are stored. After an error, no further item is read, and
+   * the jobs that were sent stay; give them ids, so that you can repeat the call.
+   */
+  publishAll(
+    items: Iterable<Input> | AsyncIterable<Input>,
+    optionsOf?: (data: Input, index: number) => JobOptions | undefined,
+  ): Promise<number> {
+    const all = async (): Promise<number> => {
+      if (optionsOf !== undefined) callback('optionsOf', optionsOf);
+      return publishAll(items, (data, index) => this.publish(data, optionsOf?.(data, index)));
+    };
+    return mayBeUnawaited('publishAll', all(), this.#broker.link.notices);
   }
 
   #publish(data: Input, options?: JobOptions): Promise<JobHandle<Result>> {
@@ -280,7 +312,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
 
   /**
    * Yields jobs with their data: the unfinished jobs, then the failed jobs, then the jobs that are done, each group oldest first. Jobs that
-   * are done are listed only if the queue keeps a history of its past messages (`x-history-max-age`). A job whose state changes during the
+   * are done are listed only if the queue has the setting `keepDone`, or another history. A job whose state changes during the
    * listing can be missed or seen twice.
    */
   list(filter?: JobFilter): AsyncIterable<ListedJob<Handled>> {
@@ -293,6 +325,11 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
    */
   retry(filter: RetryFilter): Promise<number> {
     return mayBeUnawaited('retry', this.#routes.retry(filter), this.#broker.link.notices);
+  }
+
+  /** Deletes the jobs that are in one state at this moment, and returns their number. */
+  purge(filter: PurgeFilter): Promise<number> {
+    return mayBeUnawaited('purge', this.#routes.purge(filter), this.#broker.link.notices);
   }
 
   /** Stops the deliveries to all workers of the queue until `resume`. Running jobs go on, and the queue still accepts new ones. */
@@ -332,6 +369,22 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     if (this.#schema) await validated(this.#schema, parsedData(value.body));
     const { warnings } = await link.api('PUT', path, { value });
     for (const warning of warnings) link.notices.warn(`schedule '${this.queue.name}/${name}': ${warning}`);
+  }
+
+  /** Returns the schedules of this queue, in the order of their names. */
+  async schedules(...none: []): Promise<ListedSchedule<Handled>[]> {
+    noOptions('schedules', none);
+    const { link } = this.#broker;
+    const all = await link.api('GET', pathOf('warren/job-queues/:vhost/:queue/schedules', link.vhost, this.queue.name));
+    return Array.fromAsync(all, async ({ name, cron, every, zone, missed, id, job_name, body, next_at, paused }) => ({
+      name,
+      times: Object.fromEntries(
+        Object.entries({ cron, every, zone, missed, id, name: job_name }).filter(([, value]) => value !== undefined),
+      ),
+      data: await knownData(body, this.#schema),
+      nextAt: next_at === undefined ? undefined : new Date(next_at),
+      isPaused: paused,
+    }));
   }
 
   /** Deletes the schedule with this name, if it exists. */

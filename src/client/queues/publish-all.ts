@@ -1,16 +1,15 @@
 import { refuse } from '../values/checks.ts';
-import type { Body } from '../values/outgoing.ts';
 
 /** The maximum number of unconfirmed publishes of one `publishAll`. */
 const AHEAD_MAX = 2_000;
 
 /** Publishes without waiting for each confirm, up to a limit. Ends with the first error. */
-export async function publishAll(
+export async function publishAll<Body>(
   bodies: Iterable<Body> | AsyncIterable<Body>,
-  publish: (body: Body) => Promise<void>,
+  publish: (body: Body, index: number) => Promise<unknown>,
 ): Promise<number> {
-  if (!(Symbol.iterator in Object(bodies) || Symbol.asyncIterator in Object(bodies)))
-    refuse('bodies', 'an array, a generator or a stream', bodies);
+  if (typeof bodies === 'string' || !(Symbol.iterator in Object(bodies) || Symbol.asyncIterator in Object(bodies)))
+    refuse('the items', 'an array, a generator or a stream', bodies);
   let count = 0;
   let ahead = 0;
   let error: unknown;
@@ -29,9 +28,8 @@ export async function publishAll(
     return end.promise;
   };
   for await (const body of bodies) {
-    count++;
     ahead++;
-    publish(body).then(ended, failed);
+    Promise.try(publish, body, count++).then(ended, failed);
     if (ahead >= AHEAD_MAX) await nextEnd();
     if (error !== undefined) break;
   }

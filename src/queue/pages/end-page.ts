@@ -76,7 +76,7 @@ export class EndPage extends IdPage {
   endAt(slot: number): Ended {
     const runtime = this.#runtimes[slot]!;
     return {
-      how: this.#endAt(slot),
+      how: this.howAt(slot),
       attempts: this.#attempts[slot]!,
       worker: this.#textOf(slot, 0),
       reason: this.#textOf(slot, 1),
@@ -135,7 +135,7 @@ export class EndPage extends IdPage {
     this.#offsets[this.count - 1] = offset + OFFSET_BASE;
   }
 
-  #endAt(slot: number): MessageEnd {
+  howAt(slot: number): MessageEnd {
     return MESSAGE_STATES[this.#ends[slot]!] as MessageEnd;
   }
 

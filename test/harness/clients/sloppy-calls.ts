@@ -146,7 +146,17 @@ export const connectOptions = options<Client.ConnectOptions>({
 
 export const CALLS = {
   warren: {
-    jobs: [text, options<Client.JobsOptions>({ ...COMMON, attempts: count, schema: wrong })],
+    jobs: [
+      text,
+      options<Client.JobsOptions>({
+        ...COMMON,
+        attempts: count,
+        schema: wrong,
+        keepDone: age,
+        keepFailed: age,
+        keepFailedMax: count,
+      }),
+    ],
     queue: [
       text,
       options<Client.QueueOptions>({
@@ -263,7 +273,10 @@ export const CALLS = {
     ],
     workFailed: [one(() => {}, JSON.parse), options({ concurrency: count, timeoutMs: time })],
     counts: [],
-    list: [options({ state: one('waiting', 'failed', 'done'), id: text })],
+    list: [options({ state: one('waiting', 'failed', 'done'), id: text, limit: count, after: one('failed:0') })],
+    purge: [options({ state: one('failed', 'scheduled') })],
+    publishAll: [one([1, 2], []), one(() => ({}), JSON.parse)],
+    schedules: [],
     retry: [options({ state: one('failed', 'delayed'), id: text })],
     pause: [],
     resume: [],

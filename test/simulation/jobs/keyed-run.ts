@@ -144,7 +144,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
     async retry(queue, { state, id }) {
       const request = { user: 'guest', requestId: `${++requests}`, state, id };
       for (;;) {
-        const retried = await answer(() => management.jobRetries.retry(access, recordOf(queue), request));
+        const retried = await answer(() => management.jobOperations.retry(access, recordOf(queue), request));
         if (retried !== undefined) return retried;
       }
     },

@@ -7,7 +7,7 @@ function begin(count: number) {
   let hasEnded = false;
   const done = publishAll(
     new Array(count).fill('a'),
-    () => new Promise((resolve, reject) => open.push({ resolve, reject })),
+    () => new Promise<void>((resolve, reject) => open.push({ resolve, reject })),
   );
   void Promise.allSettled([done]).then(() => (hasEnded = true));
   return { open, done, hasEnded: () => hasEnded };
