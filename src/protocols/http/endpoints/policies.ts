@@ -1,7 +1,7 @@
 import type { PolicyRow } from '../../../admin/parameters/parameter-administration.ts';
 import type { SettingsChange } from '../../../admin/parameters/policy-change.ts';
 import { type PolicyPreview, type PolicyWarnings, withinShown } from '../../../admin/parameters/policy-preview.ts';
-import type { JsonObject as PolicyFields } from '../../../broker/policies/json-value.ts';
+import { isJsonObject, type JsonObject as PolicyFields, parseJson } from '../../../broker/policies/json-value.ts';
 import {
   ADDITIVE_POLICY,
   JOB_SETTINGS,
@@ -10,6 +10,7 @@ import {
   type PolicyComponent,
 } from '../../../broker/policies/parameter-records.ts';
 import { policyValue } from '../../../broker/policies/policy.ts';
+import { boundedJson } from '../../../lib/relaxed-json.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
 import type { Tag } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
@@ -145,10 +146,21 @@ const changeBody = fields({
   is_declared: optional(flag),
 });
 
+/** A policy may leave out the fields that have defaults, as it may when it is set. */
+function storedValue({ component, value }: { readonly component: string; readonly value?: string | undefined }) {
+  const given =
+    component !== JOB_SETTINGS && value !== undefined && boundedJson(value).ok ? parseJson(value) : undefined;
+  return isJsonObject(given) ? policyValue(given) : value;
+}
+
 const listWarnings = action(
   'administrator',
   async ({ body, management: { policyPreviews } }) => {
-    const changes = body.changes.map(({ is_declared: isDeclared, ...change }) => ({ ...change, isDeclared }));
+    const changes = body.changes.map(({ is_declared: isDeclared, ...change }) => ({
+      ...change,
+      value: storedValue(change),
+      isDeclared,
+    }));
     const found = body.is_import ? policyPreviews.warningsOfImport(changes) : policyPreviews.warningsOf(changes);
     return ok(lossesJson(orRefuse(withinShown(await found, body.shown))));
   },
