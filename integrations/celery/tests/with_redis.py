@@ -64,7 +64,7 @@ class WithRedis(RedisScene):
 
     def test_a_revocation_keeps_the_state_of_a_task_that_runs_elsewhere(self):
         self.app.backend.mark_as_started("elsewhere")
-        self.app.control.revoke("elsewhere", reply=True, limit=1, timeout=LIMIT_SECONDS)
+        self.app.control.revoke("elsewhere")
         self.assertEqual(self.app.backend.get_state("elsewhere"), "STARTED")
 
     def test_late_states_do_not_replace_the_end_of_a_task(self):

@@ -3,6 +3,7 @@ import type { MessageSearch } from '../../broker/operators/message-search.ts';
 import type { QueuedMessageRow } from '../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { failedQueueOf } from '../../message/failed-queue.ts';
 import { lastDeathReason } from '../../message/first-life.ts';
 import { jobIdOf } from '../../message/job-id.ts';
 import { CHORD_POLL, chordBodyIds, jobNameOf, workflowPlaceOf } from '../../message/job-name.ts';
@@ -310,7 +311,9 @@ class WorkflowSearch {
   #missingRecords(steps: readonly Step[]): string[] {
     const { settings } = this.#deps.gateway;
     const targets = this.#queues.map(queue => settings.of(queue).deadLetter).filter(target => target?.exchange === '');
-    const forDeadLetters = new Set(targets.map(target => target!.routingKey));
+    // A job queue has its `NAME.failed` even if its dead letters go elsewhere.
+    const own = this.#queues.map(({ name }) => failedQueueOf(name));
+    const forDeadLetters = new Set([...own, ...targets.map(target => target!.routingKey)]);
     const used = new Set(steps.map(({ queue }) => queue));
     const mayHaveJobs = ({ name, durable, autoDelete }: QueueRecord): boolean =>
       used.has(name) || (durable && !autoDelete && !forDeadLetters.has(name));
