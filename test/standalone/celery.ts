@@ -80,7 +80,7 @@ await runAcceptance('The package for Celery', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'warren-celery-'));
   const cwd = join(folder, 'sources');
   cpSync(join(ROOT, 'integrations/celery'), cwd, { recursive: true });
-  // A result of this size needs two requests.
+  // A result of this size is stored in pieces.
   const cluster = await DevCluster.start({
     restartAfterMs: AWAY_MS,
     hasTls: true,

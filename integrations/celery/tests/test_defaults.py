@@ -13,7 +13,7 @@ from scene import Scene
 from shop import lines, make_app
 
 import warren_celery
-from warren_celery.store import PIECE_BYTES
+from warren_celery.store import WHOLE_BYTES_MAX
 
 # The import comes before or after the application, whose settings come later still.
 AUTOMATIC = """
@@ -138,11 +138,11 @@ class Workflows(NewScene):
     def test_large_values_pass_through_results_chains_and_chords(self):
         self.open_new()
         self.work()
-        large = self.s("text", PIECE_BYTES + 1)
+        large = self.s("text", WHOLE_BYTES_MAX + 1)
         self.assertEqual(self.get(chord([self.s("text", 100_000), self.s("text", 1)], self.s("length"))), 2)
         last = (large | self.s("length")).delay()
-        self.assertEqual(last.get(timeout=LIMIT_SECONDS), PIECE_BYTES + 1)
-        self.assertEqual(len(last.parent.get(timeout=LIMIT_SECONDS)), PIECE_BYTES + 1)
+        self.assertEqual(last.get(timeout=LIMIT_SECONDS), WHOLE_BYTES_MAX + 1)
+        self.assertEqual(len(last.parent.get(timeout=LIMIT_SECONDS)), WHOLE_BYTES_MAX + 1)
         last.forget()
         self.assertEqual(self.app.AsyncResult(last.parent.id).state, "PENDING")
 

@@ -16,8 +16,9 @@ from .api import Api, NoResults, WarrenError, path_of, reason_of
 SMALL_RESULT_BYTES = 64 * 1024
 # The limit of the broker for one request.
 IDS_MAX = 1000
-# The size of a piece. A request has at most 20 MB, in base64.
-PIECE_BYTES = 14_000_000
+# A request has at most 20 MB, in base64. Pieces are smaller, so that a slow node answers each in time.
+WHOLE_BYTES_MAX = 14_000_000
+PIECE_BYTES = 2_000_000
 IN_PIECES = "application/x-warren-pieces"
 
 
@@ -36,7 +37,7 @@ class Store:
 
     def write(self, key: str, payload: bytes, content_type: str, is_final: bool = False) -> bool:
         """Has no effect, and returns false, if the key has a final result."""
-        if len(payload) > PIECE_BYTES:
+        if len(payload) > WHOLE_BYTES_MAX:
             starts, digest = range(0, len(payload), PIECE_BYTES), sha256(payload).hexdigest()[:16]
             keys = [f"{key}#piece-{digest}-{at}" for at in starts]
             for piece_key, at in zip(keys, starts, strict=True):
