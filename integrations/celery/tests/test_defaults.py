@@ -24,7 +24,7 @@ later, elsewhere = celery.Celery(), celery.Celery()
 for app in earlier, later:
     app.conf.update(broker_url="amqp://one;amqp://two", broker_transport_options={"read_timeout": 5})
     assert app.conf.worker_prefetch_multiplier == 1
-    assert app.task(lambda: 1, shared=False).acks_late and isinstance(app.backend, warren_celery.Results)
+    assert app.task(celery.uuid, shared=False).acks_late and isinstance(app.backend, warren_celery.Results)
     assert app.conf.broker_transport_options == {"confirm_publish": True, "connect_retries_timeout": 9, "read_timeout": 5}
 elsewhere.conf.broker_url = "memory://"
 assert elsewhere.send_task("any").id and elsewhere.conf.result_backend is None

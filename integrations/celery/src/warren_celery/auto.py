@@ -2,14 +2,14 @@
 
 from celery import Celery
 
-from . import _prepare, internals
+from . import internals, prepare_app
 from .settings import apply_defaults, apply_to_broker
 
 
 def _set_up(app: Celery) -> None:
     """The application may still change its broker and its result backend, so their settings wait for the first use."""
     if "_warren_options" not in vars(app):
-        _prepare(app, {"results": True, "leases": None, "stack_traces": True}, apply_defaults)
+        prepare_app(app, {"results": True, "leases": None, "stack_traces": True}, apply_defaults)
         internals.before_first_use(app, lambda: apply_to_broker(app.conf, with_results=True))
 
 

@@ -65,7 +65,7 @@ def publishing(message_id: str, outlives_expiry: bool) -> Iterator[None]:
         sequences.idle.append((publisher, last + 1))
 
 
-def _publish(publish: internals.Call, channel: Any, message: Any, **options: Any) -> Any:
+def _publish_once(publish: internals.Call, channel: Any, message: Any, **options: Any) -> Any:
     current, properties = _current.get(), message.properties
     if not current or properties.get("message_id") != current[0] or not offers(channel.connection, NUMBERS):
         return publish(channel, message, **options)
@@ -88,4 +88,4 @@ def _publish(publish: internals.Call, channel: Any, message: Any, **options: Any
     return confirmed
 
 
-internals.wrap_confirmed_publish(_publish)
+internals.wrap_confirmed_publish(_publish_once)
