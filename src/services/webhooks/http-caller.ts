@@ -30,6 +30,11 @@ export interface Call {
   readonly address: Pick<HttpAddress, 'origin' | 'isSecured' | 'host' | 'port' | 'target' | 'tls'>;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: readonly Uint8Array[];
+  /**
+   * Set if the request must not be sent twice. It then gets a new connection, because an endpoint that has closed an idle one looks like an
+   * endpoint that has crashed during the request.
+   */
+  readonly isSentOnce?: boolean;
 }
 
 export interface HttpCallerDependencies {
@@ -93,7 +98,7 @@ export class HttpCaller {
         resolve(failed({ reason: `no ${attempt.hasAnswer ? 'end of the answer' : what} ${why}`, stage }));
       });
       const run = async (): Promise<CallResult> => {
-        let result = await this.#request(call, this.#keeping, attempt);
+        let result = await this.#request(call, call.isSentOnce ? this.#fresh : this.#keeping, attempt);
         if (!result.ok && result.error.isStale && !isOver) result = await this.#request(call, this.#fresh, attempt);
         return result.ok ? result : failed({ reason: result.error.reason, stage: result.error.stage });
       };

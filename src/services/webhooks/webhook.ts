@@ -427,7 +427,8 @@ export class Webhook {
     const call = this.#endpoints.begin(endpoint, job.place ?? id, nowMs);
     this.#rate.add(nowMs);
     this.#calls++;
-    this.#end(job, call, nowMs, await this.#caller.call({ address, headers, body }));
+    const isSentOnce = isSingleAttempt(job.own);
+    this.#end(job, call, nowMs, await this.#caller.call({ address, headers, body, isSentOnce }));
     this.#calls--;
     this.#slots?.ended(job, clock.monotonicMs());
     this.#reconcile();

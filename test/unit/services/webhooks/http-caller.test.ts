@@ -35,12 +35,13 @@ function callerOf(entries: readonly string[], more: Partial<HttpCallerDependenci
     ...more,
   });
   callers.push(caller);
-  return (url: string, headers = {}, body = new Uint8Array([97])) =>
+  return (url: string, headers = {}, body = new Uint8Array([97]), isSentOnce = false) =>
     caller
       .call({
         address: addressOf(url),
         headers: { 'content-length': `${body.length}`, ...headers },
         body: [body],
+        isSentOnce,
       })
       .then(answer => (answer.ok ? answer.value : answer.error));
 }
@@ -139,6 +140,25 @@ it('a connection that the endpoint has closed in the meantime is no failure', as
   for (let i = 1; i <= 20; i++) expect(await call(url)).toMatchObject({ status: 200 });
   expect(calls).toBe(20);
 });
+
+it.each([
+  [false, 2],
+  [true, 1],
+])(
+  'repeats a request after which the endpoint has crashed, unless it is sent once: %s',
+  async (isSentOnce, expected) => {
+    let crashes = 0;
+    const url = await serve((request, response) => {
+      if (request.url !== '/crash') return void response.end();
+      crashes++;
+      request.resume().on('end', () => request.socket.destroy());
+    });
+    const call = callerOf(['127.0.0.1']);
+    await call(url);
+    expect(await call(`${url}/crash`, {}, Uint8Array.of(97), isSentOnce)).toMatchObject({ stage: 'call' });
+    expect(crashes).toBe(expected);
+  },
+);
 
 it('reads a long answer to its end, and counts no status of one that breaks off or does not end', async () => {
   const url = await serve((request, response) => {
