@@ -1,15 +1,15 @@
 /** Maps jobs to HTTP for `warren work`: a job to request headers, and the request's outcome to an acknowledgement, retry or rejection. */
 
 import { CONTENT_TYPE_BYTES_MAX } from '../../broker/operators/message-status.ts';
-import { KEPT_DELAY_MS } from '../../broker/session/consuming/safe-defaults.ts';
-import { type Message, withoutResult } from '../../client/consuming/message.ts';
+import { defaultDelayMs, KEPT_DELAY_MS } from '../../broker/session/consuming/safe-defaults.ts';
+import { Message, withoutResult } from '../../client/consuming/message.ts';
 import type { Settled } from '../../client/consuming/settlements.ts';
-import { ownAttempts } from '../../client/jobs/retry-rules.ts';
 import type { FailureRules } from '../../gen/warren/v1/broker_pb.ts';
 import { newMessage } from '../../grpc-wire/message-wire.ts';
 import { oversizeText } from '../../message/dropped-result.ts';
 import { keyOf } from '../../message/job-key.ts';
 import { PROBE_MARK } from '../../message/note-headers.ts';
+import { hasUsedOwnAttempts, readOwnRetries } from '../../message/own-retries.ts';
 import { shortened } from '../../message/text.ts';
 import { callId } from '../../service-definitions/shovel/webhook-signature.ts';
 import { ID_HEADER, inHeader, JOB_KEY_HEADER, messageHeaders } from '../../services/webhooks/call-headers.ts';
@@ -53,14 +53,29 @@ export const failureOf = (how: 'retry' | 'reject', reason: string): Settled => (
   safeDefaults: true,
 });
 
-const EARLIER_NODE_DELAY_MS = 5_000;
+/** What a node has told a consumer with a lease about its queue. */
+export interface KnownRules {
+  readonly rules: FailureRules | undefined;
+  readonly maxAttempts: number | undefined;
+}
 
-/** A node of 1.1.0 ignores `safeDefaults` and a job's own attempts. So during an upgrade, it gets a settlement that neither deletes the job nor repeats it at once. */
-export function forEarlierNode(job: Message, settled: Settled, rules: FailureRules | undefined): Settled {
+/**
+ * Returns a settlement that is safe without `safeDefaults`: it neither deletes the job nor repeats it at once. A node of 1.1.0 needs that,
+ * and so does the renewal of a lease, which can reach any node, and one that does not know the job.
+ */
+export function withOwnDefaults(job: Message, settled: Settled, { rules, maxAttempts = 1 }: KnownRules): Settled {
   if (!settled.safeDefaults) return settled;
-  if (!rules?.hasDeadLetterExchange) return { ...settled, how: 'release', pauseMs: KEPT_DELAY_MS };
-  const isLast = job.failures + 1 >= ownAttempts(job.headers) && job.headers[PROBE_MARK] !== true;
-  return isLast
-    ? { ...settled, how: 'reject' }
-    : { ...settled, pauseMs: rules.hasRetryDelay ? 0 : EARLIER_NODE_DELAY_MS };
+  const { headers, failures } = job;
+  const own = readOwnRetries(name => headers[name]);
+  const isFinal = settled.how === 'reject' || (hasUsedOwnAttempts(own, failures + 1) && headers[PROBE_MARK] !== true);
+  const isAtLimit = failures + 1 >= maxAttempts;
+  if (!rules?.hasDeadLetterExchange && (isFinal || isAtLimit)) {
+    // The attempts of a job with its own limit are counted, so that it does not run more often.
+    const how = own.attempts === undefined || isAtLimit ? 'release' : 'retry';
+    return { ...settled, how, pauseMs: KEPT_DELAY_MS };
+  }
+  if (isFinal) return { ...settled, how: 'reject' };
+  return rules?.hasRetryDelay
+    ? settled
+    : { ...settled, pauseMs: defaultDelayMs({ failures, own }, Message.hold(job).receipt) };
 }

@@ -20,7 +20,7 @@ import { ANSWER_TEXT_BYTES, verdictOf } from '../../services/webhooks/answers.ts
 import { BACKOFF_MS_MAX, SLOW_DOWN_MS_MIN } from '../../services/webhooks/endpoints.ts';
 import { inform } from '../lib/command.ts';
 import { connectTo, type HandlerAnswer, post, whyNotListening } from './handler-call.ts';
-import { acknowledgementWith, failureOf, forEarlierNode, headersOf, idOf } from './job-mapping.ts';
+import { acknowledgementWith, failureOf, headersOf, idOf, withOwnDefaults } from './job-mapping.ts';
 
 export interface SidecarOptions {
   readonly queue: string;
@@ -195,12 +195,12 @@ export class Sidecar {
           `queue '${this.#options.queue}' gives no leases, so its running jobs are repeated when a node fails`,
         );
       const end = await this.#attempt(job);
-      const settled = Consumer.decidesRetries(consumer)
-        ? end
-        : forEarlierNode(job, end, Consumer.failureRules(consumer));
+      const rules = Consumer.failureRules(consumer);
+      hold.byLease = withOwnDefaults(job, end, { rules, maxAttempts: Consumer.maxAttempts(consumer) });
+      const settled = Consumer.decidesRetries(consumer) ? end : hold.byLease;
       const isHeld = Message.settle(job, settled);
       if (settled === GIVEN_BACK) continue;
-      const isKept = end.how === 'reject' && Consumer.failureRules(consumer)?.hasDeadLetterExchange === false;
+      const isKept = end.how === 'reject' && rules?.hasDeadLetterExchange === false;
       if (!isHeld) this.#report(job, 'has ended after it had returned to its queue, so it can run again');
       else if (settled.how !== 'ack')
         this.#report(job, `${OUTCOMES[settled.how]}: ${settled.reason}${isKept ? KEPT : ''}`);
@@ -222,8 +222,10 @@ export class Sidecar {
     if (endLimit) endLimit();
     if (answer.ok) return this.#endOf(answer.value);
     // If the connection was reset and the handler no longer listens, the handler has probably shut down before it accepted the connection,
-    // so the job is requeued without a failure. A crash can look the same, so a redelivered job counts as failed instead.
-    const refusal = answer.error.isReset && !job.redelivered ? await whyNotListening(address) : undefined;
+    // so the job is requeued without a failure. A crash can look the same, so the attempt counts if the job is redelivered, or must not
+    // run twice.
+    const mayBeUnread = answer.error.isReset && !job.redelivered && !Message.hold(job).isSingleAttempt;
+    const refusal = mayBeUnread ? await whyNotListening(address) : undefined;
     return refusal === undefined ? failureOf('retry', answer.error.reason) : this.#giveBack(refusal);
   }
 

@@ -10,13 +10,15 @@
  * No step begins in the last three states. A timeout or a cancellation aborts the signal, but changes no state.
  */
 import type { Delivery } from '../../gen/warren/v1/broker_pb.ts';
+import { isSingleAttempt, readOwnRetries } from '../../message/own-retries.ts';
 import { lostMessage, WarrenError } from '../values/errors.ts';
+import { fromFields } from '../values/fields.ts';
 import type { Cancellations } from './cancellations.ts';
 import { GIVEN_BACK, type Settled } from './settlements.ts';
 
 type HoldState = 'held' | 'doubted' | 'aborted' | 'settled' | 'lost';
 
-type Delivered = Pick<Delivery, 'number' | 'receipt'> & Partial<Pick<Delivery, 'requeueCount'>>;
+type Delivered = Pick<Delivery, 'number' | 'receipt'> & Partial<Pick<Delivery, 'requeueCount' | 'message'>>;
 
 const NOT_RENEWED = 'no node has renewed the lease in time';
 const SETTLED = 'the attempt is over: its message is settled';
@@ -48,6 +50,9 @@ export class Hold {
   onAbort: ((reason: WarrenError) => void) | undefined;
   /** How the message is settled if its consumer stops before the handler has ended. */
   atStop = GIVEN_BACK;
+  /** What a renewal of the lease reports in place of the settlement that the stream gets; undefined: the same. */
+  byLease: Settled | undefined;
+  readonly #headers: NonNullable<Delivery['message']>['headers'] | undefined;
   #state: HoldState = 'held';
   /** The first cause for which the signal is aborted. */
   #reason: WarrenError | undefined;
@@ -59,11 +64,12 @@ export class Hold {
   #savingSinceMs = 0;
   #waitedMs = 0;
 
-  constructor(holder: Holder, { number, receipt, requeueCount = 0 }: Delivered, nowMs: number) {
+  constructor(holder: Holder, { number, receipt, requeueCount = 0, message }: Delivered, nowMs: number) {
     this.holder = holder;
     this.number = Number(number);
     this.receipt = Number(receipt);
     this.requeues = requeueCount;
+    this.#headers = message?.headers;
     this.sinceMs = nowMs;
     this.checkedMs = nowMs;
   }
@@ -74,6 +80,12 @@ export class Hold {
 
   get isOver(): boolean {
     return this.#state !== 'held' && this.#state !== 'doubted';
+  }
+
+  /** Whether the job asks for a single attempt. */
+  get isSingleAttempt(): boolean {
+    const headers = fromFields(this.#headers ?? {});
+    return isSingleAttempt(readOwnRetries(name => headers[name]));
   }
 
   /** The reason of the signal, if it is aborted and the handler has read it. */

@@ -120,11 +120,15 @@ export class Lease {
     if (job.receipt > 0) this.#jobs.add(job);
   }
 
-  /** Returns false if the job is given back instead: a handler that was aborted has neither failed nor done its work. */
+  /**
+   * Returns false if the job is given back instead: a handler that was aborted has neither failed nor done its work. An error during an
+   * outage is excused, too, unless the job must not run twice.
+   */
   settled(job: Hold, settled: Settled): boolean {
-    const isExcused = job.state === 'aborted' || (job.state === 'doubted' && settled.how !== 'ack');
-    if (!isExcused) this.#settle(job, settled);
-    else this.#settle(job, settled.pauseMs > 0 ? { ...settled, how: 'release' } : GIVEN_BACK);
+    const isExcused =
+      job.state === 'aborted' || (job.state === 'doubted' && settled.how !== 'ack' && !job.isSingleAttempt);
+    if (!isExcused) this.#settle(job, job.byLease ?? settled);
+    else this.#settle(job, settled.pauseMs > 0 ? { ...settled, how: 'release', safeDefaults: false } : GIVEN_BACK);
     return !isExcused;
   }
 

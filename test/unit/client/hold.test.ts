@@ -1,6 +1,11 @@
+import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 import { Hold, type Holder } from '../../../src/client/consuming/hold.ts';
+import { Lease } from '../../../src/client/consuming/lease.ts';
 import { UnsavedProgress } from '../../../src/client/job-state/progress.ts';
+import type { Link } from '../../../src/client/link/link.ts';
+import { toFields } from '../../../src/client/values/fields.ts';
+import { DeliverySchema } from '../../../src/gen/warren/v1/broker_pb.ts';
 
 it.each([
   [false, 'the message may be delivered again'],
@@ -12,4 +17,17 @@ it.each([
   if (isSettled) hold.settled();
   unsaved.lose();
   await expect(saved).rejects.toMatchObject({ code: 'CANCELLED', message: expect.stringContaining(text) });
+});
+
+it.each([
+  [{}, false],
+  [{ 'x-warren-attempts': 2 }, false],
+  [{ 'x-warren-attempts': 1 }, true],
+])('reports the error of a job with %j while its lease is in doubt: %s', (headers, isReported) => {
+  const delivery = create(DeliverySchema, { number: 1n, receipt: 1n, message: { headers: toFields(headers) } });
+  const hold = new Hold({} as Holder, delivery, 0);
+  const lease = new Lease({} as Link, 'payments');
+  lease.delivered(hold);
+  hold.doubt();
+  expect(lease.settled(hold, { how: 'retry', pauseMs: 0, reason: 'no answer' })).toBe(isReported);
 });

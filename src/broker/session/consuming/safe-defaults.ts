@@ -23,7 +23,7 @@ export interface AskedEnd {
 }
 
 export interface FailedJob {
-  /** The number of failures before this one. Undefined: not known, because a lease reports this one to another node. */
+  /** The number of failures before this one. Undefined: neither it nor `own` is known, because a lease reports this one to another node. */
   readonly failures: number | undefined;
   readonly own: OwnRetries | undefined;
 }
@@ -46,19 +46,25 @@ export function resultOfFailure(
   return keepsAtLimit(config) ? 'dead-lettered' : 'kept';
 }
 
-/** `seed`: a number that differs between jobs, for the random part of the delay. */
+/** The delay of a failed job in a queue without delays. `seed`: a number that differs between jobs, for the random part. */
+export const defaultDelayMs = ({ failures = 0, own }: FailedJob, seed: number): number =>
+  pauseMsOf(DEFAULT_DELAYS, Settlement.failed, failures + 1, seed, own);
+
 export function withSafeDefaults(config: QueueConfig, asked: AskedEnd, job: FailedJob, seed: number): AskedEnd {
   const { how, failure } = asked;
-  if (!failure?.safeDefaults || (how !== 'fail' && how !== 'discard')) return asked;
+  if (!failure?.safeDefaults) return asked;
+  // A worker that may reach a node of 1.1.0 does not let a failure count that could delete its job.
+  if (how === 'release') return withSafeDefaults(config, { how: 'fail', failure }, job, seed);
+  if (how !== 'fail' && how !== 'discard') return asked;
   if (resultOfFailure(config, how, job) === 'kept') {
-    // The attempts of a job with its own limit are counted, so that it does not run more often.
-    const counts = job.own?.attempts !== undefined && (keepsAtLimit(config) || !mayReachLimit(config, job));
+    // The attempts of a job that may have its own limit are counted, so that it does not run more often.
+    const mayHaveLimit = job.own?.attempts !== undefined || job.failures === undefined;
+    const counts = mayHaveLimit && (keepsAtLimit(config) || !mayReachLimit(config, job));
     const pauseMs = pauseMsOf(KEPT_DELAYS, Settlement.failed, 1, seed);
     return { how: counts ? 'fail' : 'release', failure: { ...failure, pauseMs, isRecorded: true } };
   }
   if (how === 'discard' || failure.pauseMs || delaysFailures(config.retries)) return asked;
-  const pauseMs = pauseMsOf(DEFAULT_DELAYS, Settlement.failed, (job.failures ?? 0) + 1, seed, job.own);
-  return { how, failure: { ...failure, pauseMs } };
+  return { how, failure: { ...failure, pauseMs: defaultDelayMs(job, seed) } };
 }
 
 /** How a node returns a job that has used its own attempts, instead of passing it to a client. */

@@ -87,6 +87,15 @@ describe.each([VERSIONS.v1_1_0, VERSIONS.v2_0_0])('in version %i', version => {
     expect(client.taken.at(-1)!.body).toBe('next');
   });
 
+  it('gets the message behind a job without attempts, instead of finding the queue empty', async () => {
+    const client = await clientWith(version, {}, ONCE);
+    client.publish('jobs', 'next');
+    const { handle, number } = (await client.get('jobs', 1))!;
+    client.session.settle(handle, number, number, 'fail');
+    expect((await client.get('jobs', 1))?.body).toBe('next');
+    expect(await client.get('jobs', 1)).toBeUndefined();
+  });
+
   it('applies neither attempts nor delays to the dead letter of a job', async () => {
     const client = await clientWith(version, JOBS, { ...ONCE, 'x-warren-retry-after-ms': 7_000 });
     await client.consume('jobs', 1);
@@ -120,6 +129,10 @@ describe('safe defaults', () => {
     [{ retries: { minMs: 9 } }, 'fail', 0, undefined, 'fail', undefined],
     [{}, 'discard', 0, undefined, 'release', 300_000],
     [{}, 'discard', 0, { attempts: 1 }, 'fail', 300_000],
+    [{}, 'discard', undefined, undefined, 'fail', 300_000],
+    [{ deliveryLimit: 1 }, 'discard', undefined, undefined, 'release', 300_000],
+    [{ deliveryLimit: 1 }, 'release', undefined, undefined, 'release', 300_000],
+    [{ deliveryLimit: 1, failedTarget: deadLetter }, 'release', undefined, undefined, 'fail', 5_000],
     [{ deadLetter }, 'discard', 0, undefined, 'discard', undefined],
     [{ deliveryLimit: 1 }, 'fail', 1, undefined, 'release', 300_000],
     [{ deliveryLimit: 1 }, 'fail', undefined, undefined, 'release', 300_000],
