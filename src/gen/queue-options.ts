@@ -60,6 +60,8 @@ export interface QueueArgumentOptions {
   readonly groupConcurrency?: number;
   /** The order in which message groups are served: `oldest` (default) takes the group with the oldest message, and `fair` takes the groups in round robin. AMQP argument: `x-group-turns`. */
   readonly groupTurns?: 'oldest' | 'fair';
+  /** What happens to a message of a group that has failed for good: `dead-letter` (default) lets the group go on, and `hold` keeps the message at its place until it is retried or deleted. AMQP argument: `x-on-failure`. */
+  readonly onFailure?: 'dead-letter' | 'hold';
   /** The number of partitions, 1 to 64, which spread the queue over several leaders for more throughput. Only the messages of one group then keep their order. AMQP argument: `x-parts`. */
   readonly parts?: number;
   /** The maximum number of messages that the queue delivers per second, 0.00001 to 1,000,000. AMQP argument: `x-rate-limit`. */
@@ -117,6 +119,7 @@ export const ARGUMENT_OF_OPTION: Readonly<Record<keyof QueueArgumentOptions, str
   groupHeader: 'x-group-header',
   groupConcurrency: 'x-group-concurrency',
   groupTurns: 'x-group-turns',
+  onFailure: 'x-on-failure',
   parts: 'x-parts',
   rateLimit: 'x-rate-limit',
   rateBurst: 'x-rate-burst',

@@ -12,7 +12,7 @@ export type JobCounts = {
   readonly delayed: number;
   /** The jobs that workers are processing, including jobs that a disconnected worker still holds by its lease. */
   readonly running: number;
-  /** The messages in the dead-letter queue. */
+  /** The messages in the dead-letter queue, and the jobs on hold. */
   readonly failed: number;
   /** The jobs that were done within the time of the queue's history. Absent without a history. */
   readonly done?: number;
@@ -73,4 +73,25 @@ export type JobSchedule = {
   readonly paused: boolean;
   /** The time of the next run, in milliseconds since 1970. Absent if there is none, or the schedule is paused. */
   readonly next_at?: number | undefined;
+};
+
+/** How far a batch has come: the parts that a job has published, and their final job. */
+export type JobBatch = {
+  /** The queue of the parts and of the final job. */
+  readonly queue: string;
+  /** The id of the final job. A part has this id, a slash, and its index from 0. */
+  readonly id: string;
+  /** The parts that have succeeded, and those that ended so long ago that the queue has forgotten how. */
+  readonly done: number;
+  /** The parts that have failed with no attempt left. */
+  readonly failed: number;
+  /** The number of all parts. */
+  readonly total: number;
+  /** The first 100 failed parts, each with its id, its number of attempts, and the reason of its last failure. */
+  readonly failed_parts: readonly { readonly id: string; readonly attempts: number; readonly reason?: string }[];
+};
+
+export type FoundBatch = {
+  /** The batch of the job. Absent if the job has not published all parts of one, or if the batch has ended and is forgotten. */
+  readonly batch?: JobBatch;
 };

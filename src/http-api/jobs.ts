@@ -32,7 +32,7 @@ export type JobStatus = Partial<Attempt> &
   Progress & {
     /** The name of the state: `waiting`, `delayed` or `running`, or how the job has ended, such as `done` or `failed`. */
     readonly state: string;
-    /** Why the broker has removed a job that is `failed` or `dropped`, such as `rejected` or `delivery_limit`. */
+    /** Why the broker has removed a job that is `failed` or `dropped`, such as `rejected` or `delivery_limit`. `on_hold`: the failed job is still in its queue. */
     readonly cause?: string;
     /** When a running job was delivered, in milliseconds since 1970. */
     readonly since?: number;
@@ -119,7 +119,7 @@ export type WorkflowStep = Partial<Job> & {
   readonly parent?: string;
   /** The number of jobs above this one in the workflow's tree. It is 0 for a job without a parent. */
   readonly depth: number;
-  /** The command that sends this job back from its dead-letter queue. Present only if the job is dead-lettered. */
+  /** The command that runs this job again. Present only if the job is dead-lettered or on hold. */
   readonly redrive?: string;
 };
 

@@ -16,6 +16,8 @@ export type QueueNumbers = {
   readonly messages_resting?: number;
   /** The number of delayed messages that wait for a retry. `messages_resting` includes them. */
   readonly messages_retrying?: number;
+  /** The delayed messages that have failed for good, and hold up their groups (`x-on-failure: hold`). */
+  readonly messages_on_hold?: number;
   /** The number of the queue's dead letters that have not reached their target queues yet. */
   readonly messages_dlx?: number;
   readonly message_bytes?: number;
@@ -182,8 +184,8 @@ export type GroupRow = OfConsumer & {
   readonly messages: number;
   /** The number of the group's messages that are delivered but not acknowledged. */
   readonly out: number;
-  /** The state of the group's first message: `held` by a consumer, `resting` (delayed), `paced` (rate-limited) or `ready`. */
-  readonly first: 'held' | 'resting' | 'paced' | 'ready';
+  /** The state of the group's first message: `held` by a consumer, `resting` (delayed), `paced` (rate-limited), `ready`, or `failed` (on hold). */
+  readonly first: 'held' | 'resting' | 'paced' | 'ready' | 'failed';
   /** How long a consumer has held the group's first message, in milliseconds. */
   readonly held_ms?: number;
   /** The time in milliseconds until the group's first message can be delivered. */

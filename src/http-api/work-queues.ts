@@ -12,10 +12,12 @@ export type WorkCounts = {
   /** The jobs that were published for later. */
   readonly scheduled?: number;
   /**
-   * The jobs that were dead-lettered from this queue. If several queues share the dead-letter queue, the count can be stale or estimated,
+   * The jobs that were dead-lettered from this queue, or are on hold in it. If several queues share the dead-letter queue, the count can be stale or estimated,
    * and is absent while it is not known.
    */
   readonly failed?: number;
+  /** The part of `failed` that is still in the queue (`x-on-failure: hold`). Absent if there is none. */
+  readonly on_hold?: number;
 };
 
 /** The summary of a queue of jobs, including the failed jobs in its dead-letter queue. */

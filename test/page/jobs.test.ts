@@ -293,6 +293,33 @@ describe('ordinary queues with a common dead-letter queue', () => {
   });
 });
 
+describe('a batch', () => {
+  it('shows its progress and its failed part, which runs again from the tab "Failed"', async () => {
+    const [parents, parts] = [
+      await warren.jobs('exports'),
+      await warren.jobs('sheets', { batches: true, attempts: 1 }),
+    ];
+    let isBroken = true;
+    parents.work((_, job) => job.batch(parts, [0, 1, 2], { name: 'zip' }));
+    parts.work(part => (part === 1 && isBroken ? Promise.reject(new Error('no such sheet')) : part));
+    await parents.publish({}, { id: 'may' });
+    const page = await test.open('/jobs/%2F/exports/may');
+    const batch = page.getByRole('region', { name: 'Batch' });
+    await batch.getByText('2 of 3 parts done, 1 failed').waitFor();
+    expect(await batch.getByRole('cell').allTextContents()).toEqual(['1', '1', 'no such sheet']);
+    await batch.getByRole('link', { name: '1', exact: true }).click();
+    await page.getByRole('region', { name: 'State' }).getByText('on hold, so its group waits').waitFor();
+    await page.getByRole('button', { name: 'Send back…' }).waitFor();
+
+    isBroken = false;
+    await go(page, '/jobs/%2F/sheets?tab=failed');
+    await press(page, 'Send all back…');
+    await page.getByRole('button', { name: /^Send (all )?1 back$/ }).click();
+    await go(page, '/jobs/%2F/exports/may');
+    await batch.getByText('3 of 3 parts done').waitFor();
+  });
+});
+
 describe('a viewer', () => {
   it('sees jobs and their stack traces, but no actions', async () => {
     await test.http.ask('PUT', '/api/users/viewer', { password: 'viewer', tags: 'viewer' });

@@ -325,17 +325,12 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await broker.advance('25h');
     await eventually('the nightly report', () => seen.includes('all'));
   },
-  'docs/use/from-bullmq-and-celery.md, Children': async code => {
-    const [reports, pages] = [
-      await warren.jobs('reports', { attempts: 1 }),
-      await warren.jobs('pages', { attempts: 1 }),
-    ];
-    const send = vi.fn(() => 'sent');
-    await runSample(code, { reports, pages, send });
-    pages.work((part, { headers }) => (part === 0 ? Promise.reject(new Error('empty')) : [part, headers]));
-    expect(await (await reports.publish({ parts: [1, 2] }, { id: 'may' })).result()).toBe('sent');
-    await expect((await reports.publish({ parts: [1, 0] })).result()).rejects.toThrow('empty');
-    expect(send.mock.calls).toEqual([[[1, 2].map(part => [part, { root_id: 'may', parent_id: 'may' }])]]);
+  'docs/use/workflows.md, Batches': async code => {
+    const send = vi.fn();
+    await runSample(code, { warren, send, render: (part: number) => `page ${part}` });
+    await (await warren.jobs('reports')).publish({ parts: [1, 2], to: 'ann' });
+    await eventually('the final job', () => send.mock.calls.length > 0);
+    expect(send.mock.calls).toEqual([[['page 1', 'page 2'], 'ann']]);
   },
   'docs/use/from-bullmq-and-celery.md, Its test': async code => {
     const it = vi.fn((_name: string, _options: object, body: () => Promise<void>) => body());

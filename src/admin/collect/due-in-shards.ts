@@ -114,7 +114,8 @@ export const waitsForRoom = ({ waiting, consumers }: QueueExplanation): boolean 
 export const hasUnacked = ({ consumers }: QueueExplanation): boolean => consumers.some(({ unacked }) => unacked > 0);
 
 const hasOnlyDelayed = (partition: QueueExplanation): boolean =>
-  partition.waiting.every(({ reason }) => reason === 'delay' || reason === 'group-pause') && !hasUnacked(partition);
+  partition.waiting.every(({ reason }) => ['delay', 'group-pause', 'on-hold', 'group-on-hold'].includes(reason)) &&
+  !hasUnacked(partition);
 
 /** If a moved queue has one order or one count, idle consumers stay in the former shard while it has other than delayed messages. */
 const keepsConsumers = (partition: QueueExplanation): boolean =>

@@ -55,7 +55,7 @@ export class PastFinder {
     const later =
       past.isRepeated && browser.statusOf(queueOfHistory(this.#history), digestOf(trackedIdOf(message.properties)!));
     const job = later || past.status;
-    const isCurrent = job.atMs <= atMs || RISKY_STATES.some(risky => risky === job.state);
+    const isCurrent = job.atMs <= atMs || job.state === 'on_hold' || RISKY_STATES.some(risky => risky === job.state);
     return isCurrent ? job : { ...job, state: 'running' };
   }
 

@@ -135,6 +135,7 @@ export class WorkQueues {
           workers: counts.consumers,
         }),
         ...(failed !== undefined && { failed }),
+        ...(counts?.onHold && { on_hold: counts.onHold }),
         ...(sinceMs !== undefined && { waiting_since: Math.round(sinceMs) }),
         rank: isFailing ? 0 : nowMs - (sinceMs ?? nowMs) > OLD_MS ? 1 : 2,
         ...(end && { dead_letter_queue: end.name }),

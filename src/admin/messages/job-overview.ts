@@ -4,6 +4,7 @@ import type { SessionAccess } from '../../broker/access/session-access.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import { isOnHold } from '../../broker/operators/queued-jobs.ts';
 import { type QueuedMessageRow, queuedStateOf } from '../../broker/operators/queued-message.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { type BrokerError, invalid } from '../../broker/port/broker-error.ts';
@@ -25,11 +26,12 @@ import { failureReasonIn, lastDeathReason } from '../../message/first-life.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { ownRetriesOf } from '../../message/own-retries.ts';
 import { type BasicProperties, decodeProperties, trackedIdOf } from '../../message/properties.ts';
+import { isLiving } from '../../queue/rules/remembering/tracking.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
 import { countJobs, lengthOf } from './job-counts.ts';
 import type { KeptMessages } from './kept-messages.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
-import { hasEnded, type QueueStatus } from './message-states.ts';
+import type { QueueStatus } from './message-states.ts';
 import { BROWSED_BODY_BYTES_MAX, type Messages } from './messages.ts';
 import { bodyBytesOf, parseMessagePosition, positionText } from './queued-message.ts';
 import { STATE_NAMES, statesNamed } from './state-names.ts';
@@ -43,9 +45,11 @@ const PAGE_BYTES_MAX = 1024 * 1024;
 const SOURCES = ['unfinished', 'failed', 'done'] as const;
 type Source = (typeof SOURCES)[number];
 
-function sourceOf(state: JobStateName): Source {
-  if (isUnfinished(state) || isKindOfDelayed(state)) return 'unfinished';
-  return state === 'failed' ? state : 'done';
+/** Failed jobs are still in a queue with groups if they are on hold. */
+function sourcesOf(state: JobStateName, hasGroups: boolean): readonly Source[] {
+  if (isUnfinished(state) || isKindOfDelayed(state)) return ['unfinished'];
+  if (state !== 'failed') return ['done'];
+  return hasGroups ? ['unfinished', 'failed'] : ['failed'];
 }
 
 const queuedStateFor = (state: JobStateName): QueuedState | undefined =>
@@ -98,7 +102,7 @@ export class JobOverview {
     const [own, dead] = await Promise.all([markOf(queue), letters && markOf(letters)]);
     if (!own.ok) return own;
     if (dead?.ok === false) return dead;
-    const countsIn = ({ ready, unacked, delayed }: QueueMark) => ({ ready, unacked, resting: delayed });
+    const countsIn = ({ ready, unacked, delayed, onHold }: QueueMark) => ({ ready, unacked, resting: delayed, onHold });
     const jobs = countJobs(countsIn(own.value), dead ? lengthOf(countsIn(dead.value)) : 0);
     const { waiting, delayed, running } = jobs;
     const { done, isPaused: paused } = own.value;
@@ -156,7 +160,7 @@ export class JobOverview {
   }
 
   #sourcesOf(queue: QueueRecord, state: JobStateName | undefined): readonly Source[] {
-    if (state !== undefined) return [sourceOf(state)];
+    if (state !== undefined) return sourcesOf(state, this.#deps.gateway.settings.of(queue).groupHeader !== undefined);
     return SOURCES.filter(source => this.#queueOf(source, queue) !== undefined);
   }
 
@@ -181,7 +185,7 @@ export class JobOverview {
     const known = await this.#statusOf(access, queue, isTracked ? id : undefined, source === 'done');
     if (!known.ok) return known;
     const status = known.value;
-    if (isTracked && (status === undefined || hasEnded(status) !== (source === 'done'))) return NONE;
+    if (isTracked && (status === undefined || isLiving(status) === (source === 'done'))) return NONE;
     const where = id === undefined ? {} : { [JOB_ID]: status?.id ?? id };
     const from = parseMessagePosition(position);
     const wanted = { count: PAGE_JOBS_MAX, bodyBytesMax: BROWSED_BODY_BYTES_MAX };
@@ -192,7 +196,10 @@ export class JobOverview {
       return page.ok ? succeeded({ rows: page.value.rows, next: page.value.next?.toString() }) : page;
     }
     const queued = state && source === 'unfinished' ? queuedStateFor(state) : undefined;
-    const search = { where, jobState: state && isKindOfDelayed(state) ? state : undefined };
+    const search = {
+      where,
+      jobState: source === 'unfinished' && state !== 'waiting' && state !== 'running' ? state : undefined,
+    };
     const request = { from, fromId: status?.id, state: queued, ...wanted, ...(isTracked && { count: 1 }) };
     const page = await this.#deps.messages.findIn(record!, request, search);
     if (!page.ok) return page;
@@ -236,6 +243,13 @@ export class JobOverview {
     const known = await this.#statusOf(access, queue, source === 'failed' || row.returns > 0 ? id : undefined);
     if (!known.ok) return known;
     const status = known.value;
+    if (isOnHold(row))
+      return succeeded({
+        ...job,
+        state: 'failed',
+        attempts: status?.attempts ?? row.returns,
+        reason: row.failure?.reason,
+      });
     if (source === 'unfinished') {
       const state = JOB_STATE_OF_MESSAGE[queuedStateOf(row)];
       const attempts = status?.state === state ? status.attempts : row.returns + Number(state === 'running');

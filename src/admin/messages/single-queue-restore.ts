@@ -163,7 +163,7 @@ export class SingleQueueRestore {
 
 /** An end before the backup is not that of its message: the job may have failed here, and the backup is of its dead-letter queue. */
 function isLost({ state, atMs, exchange }: QueueStatus, backedUpAtMs: number): boolean {
-  if (RISKY_STATES.some(risky => risky === state)) return false;
+  if (state === 'on_hold' || RISKY_STATES.some(risky => risky === state)) return false;
   const isDropped = (state === 'expired' || state === 'maxlen') && exchange === undefined;
   return state === 'unknown' || state === 'purged' || isDropped || atMs < backedUpAtMs;
 }

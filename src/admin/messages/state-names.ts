@@ -7,12 +7,15 @@ import { isKindOfDelayed, type JobStateName } from '../../http-api/job-states.ts
 export const STATE_NAMES: { readonly [State in TrackedState]?: JobStateName } = {
   rejected: 'failed',
   delivery_limit: 'failed',
+  on_hold: 'failed',
   maxlen: 'dropped',
 };
 
-/** The states that have this name for clients. */
+/** The states that have this name for clients, in a search of a history. A job on hold is found in its queue instead. */
 export const statesNamed = (name: JobStateName): TrackedState[] =>
-  isKindOfDelayed(name) ? [name] : MESSAGE_STATES.filter(state => (STATE_NAMES[state] ?? state) === name);
+  isKindOfDelayed(name)
+    ? [name]
+    : MESSAGE_STATES.filter(state => state !== 'on_hold' && (STATE_NAMES[state] ?? state) === name);
 
 /** Adds up the states that have the same name for clients. */
 export function countsByName(counts: StateCounts): Record<string, number> {

@@ -109,6 +109,13 @@ export const QUEUE_NUMBERS: Readonly<Record<keyof QueueNumbers, QueueNumber>> = 
     metric: { name: 'queue_messages_retrying', families: OTHERS },
     isShown: 'some',
   },
+  onHold: {
+    meaning: 'Delayed messages that have failed for good, and hold up their groups (`x-on-failure: hold`).',
+    json: 'messages_on_hold',
+    isRare: true,
+    metric: { name: 'queue_messages_on_hold', families: OTHERS },
+    isShown: 'some',
+  },
   restingBytes: {
     meaning: 'Size of the delayed messages.',
     unit: 'bytes',

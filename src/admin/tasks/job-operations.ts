@@ -6,6 +6,7 @@
 import type { SessionAccess } from '../../broker/access/session-access.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
+import { parseShown } from '../../broker/operators/shown-queues.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
@@ -33,7 +34,7 @@ export interface JobOperationDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology'>;
   readonly states: Pick<StateReads, 'jobIdOf'>;
   readonly tasks: Pick<TaskAdministration, 'ended' | 'unfinished'>;
-  readonly redrives: Pick<Redrives, 'delete' | 'redrive' | 'retry'>;
+  readonly redrives: Pick<Redrives, 'delete' | 'holdsJobs' | 'redrive' | 'retry'>;
 }
 
 export class JobOperations {
@@ -49,40 +50,66 @@ export class JobOperations {
    */
   async retry(
     access: SessionAccess,
-    { vhost, name }: QueueRecord,
-    { user, requestId, state, id, shown }: JobOperationRequest,
+    jobs: QueueRecord,
+    request: JobOperationRequest,
   ): Promise<Result<number | undefined>> {
-    const { gateway, redrives } = this.#deps;
+    const [{ redrives }, { vhost, name }, { state, id }] = [this.#deps, jobs, request];
     if (state !== 'failed' && !includesRetrying(state))
       return invalid(`only failed jobs and those that wait for a retry can be retried, not those that are ${state}`);
-    const queue = state === 'failed' ? failedQueueOf(name) : name;
-    const refused = access.queue('read', queue) ?? access.store(name);
+    const refused = access.store(name);
     if (refused !== undefined) return failed(refused);
-    if (gateway.topology.queue(vhost, queue) === undefined) return succeeded(0);
     const jobId = id === undefined ? undefined : await this.#deps.states.jobIdOf(access, vhost, name, id);
     if (jobId?.ok === false) return jobId;
-    const order = { vhost, queue, user, requestId, shown, search: { where: jobId ? { [JOB_ID]: jobId.value } : {} } };
-    const started = await (state === 'failed' ? redrives.redrive({ ...order, to: name }) : redrives.retry(order));
-    const end = await this.#ended(started, order, 'retry');
-    return end.ok ? succeeded(end.value && (end.value.done ?? 0) - (end.value.cancelled ?? 0)) : end;
+    const where = jobId ? { [JOB_ID]: jobId.value } : {};
+    return this.#run(access, jobs, request, 'retry', order =>
+      order.queue === name
+        ? redrives.retry({ ...order, search: { where, ...(state === 'failed' && { jobState: state }) } })
+        : redrives.redrive({ ...order, search: { where }, to: name }),
+    );
   }
 
   /** Deletes the jobs in one state, and returns their number like `retry`. */
   async purge(
     access: SessionAccess,
-    { vhost, name }: QueueRecord,
-    { user, requestId, state, shown }: Omit<JobOperationRequest, 'id'>,
+    jobs: QueueRecord,
+    request: Omit<JobOperationRequest, 'id'>,
   ): Promise<Result<number | undefined>> {
-    const { gateway, redrives } = this.#deps;
+    const { state } = request;
     if (!PURGED_STATES.some(purged => purged === jobStateNamed(state)))
       return invalid(`jobs that are ${state} cannot be purged; state must be one of ${PURGED_STATES.join(', ')}`);
-    const queue = state === 'failed' ? failedQueueOf(name) : name;
-    const refused = access.queue('read', queue);
+    return this.#run(access, jobs, request, 'purge', order =>
+      this.#deps.redrives.delete({ ...order, search: { jobState: state } }),
+    );
+  }
+
+  /** Runs a task in each queue that has jobs in the state, one after the other, and adds up their numbers. */
+  async #run(
+    access: SessionAccess,
+    { vhost, name }: QueueRecord,
+    { user, requestId, state, shown }: Omit<JobOperationRequest, 'id'>,
+    operation: string,
+    start: (order: RedriveOrder) => Promise<Result<TaskKey>>,
+  ): Promise<Result<number | undefined>> {
+    const { gateway, redrives } = this.#deps;
+    const holds = state === 'failed' ? await redrives.holdsJobs(vhost, name) : succeeded(false);
+    if (!holds.ok) return holds;
+    const queues = state === 'failed' ? [...(holds.value ? [name] : []), failedQueueOf(name)] : [name];
+    const refused = queues.map(queue => access.queue('read', queue)).find(error => error !== undefined);
     if (refused !== undefined) return failed(refused);
-    if (gateway.topology.queue(vhost, queue) === undefined) return succeeded(0);
-    const order = { vhost, queue, user, requestId, shown, search: { jobState: state } };
-    const end = await this.#ended(await redrives.delete(order), order, 'purge');
-    return end.ok ? succeeded(end.value && (end.value.done ?? 0)) : end;
+    // A dry run has shown the jobs of one queue.
+    const bound = shown === undefined ? undefined : parseShown(shown);
+    const isShown = (queue: string): boolean =>
+      bound?.ok === true && String(gateway.topology.queue(vhost, queue)?.id) in bound.value.counts;
+    let count = 0;
+    for (const queue of queues.some(isShown) ? queues.filter(isShown) : queues) {
+      if (gateway.topology.queue(vhost, queue) === undefined) continue;
+      const order = { vhost, queue, user, requestId, shown };
+      const end = await this.#ended(await start(order), order, operation);
+      if (!end.ok) return end;
+      if (end.value === undefined) return succeeded(undefined);
+      count += (end.value.done ?? 0) - (end.value.cancelled ?? 0);
+    }
+    return succeeded(count);
   }
 
   /** Returns undefined if the client must repeat its request. */

@@ -1,7 +1,8 @@
 import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { succeeded } from '../../lib/result.ts';
-import { hasEnded, messageStates, type StatesGateway } from '../messages/message-states.ts';
+import { isLiving } from '../../queue/rules/remembering/tracking.ts';
+import { messageStates, type StatesGateway } from '../messages/message-states.ts';
 
 /** A job with a key, on its way into a queue. */
 export interface KeyedArrival {
@@ -17,7 +18,7 @@ async function isHeld(gateway: StatesGateway, { target, key }: KeyedArrival): Pr
   // Before version 78, the key of a job was its id.
   const id = byKey.ok ? byKey.value.keyedJobIds?.get(target.name) : undefined;
   const states = id === undefined ? byKey : await messageStates(gateway, [target], id, false);
-  return states.ok ? succeeded(!states.value.found.every(hasEnded)) : states;
+  return states.ok ? succeeded(states.value.found.some(isLiving)) : states;
 }
 
 /** Returns the arrivals that their queues would leave out, because a job in the queue or an earlier arrival has the same key. */

@@ -53,6 +53,7 @@ export function argumentSettings(
     groupHeader: textOf(queueArguments, 'x-group-header'),
     groupConcurrency: groupConcurrencyOf(queueArguments),
     fairTurns: (hasMessageGroups(queueArguments) && textOf(queueArguments, 'x-group-turns') === 'fair') || undefined,
+    holdsFailed: holdsFailed(queueArguments, version) || undefined,
     rate: rateOf(queueArguments),
     groupRate: perSecondOf(queueArguments, 'x-group-rate-limit'),
     sharedLimit: textOf(queueArguments, 'x-shared-limit'),
@@ -60,6 +61,9 @@ export function argumentSettings(
     releaseStart: singleActive ? undefined : numberOf(queueArguments, 'x-release-start'),
   };
 }
+
+const holdsFailed = (queueArguments: FieldTable, version: number): boolean =>
+  version >= VERSIONS.v2_0_0 && hasMessageGroups(queueArguments) && textOf(queueArguments, 'x-on-failure') === 'hold';
 
 /** Whether the consumers of the queue take turns, one at a time. */
 export const isSingleActive = (queueArguments: FieldTable): boolean =>

@@ -56,6 +56,7 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
     'x-cache-size': (asked: Asked) => ofIds(asked) ?? ofWindow(asked),
     'x-group-concurrency': ofGroups,
     'x-group-turns': ofGroups,
+    'x-on-failure': ofGroups,
     'x-group-rate-limit': ofGroups,
     'x-rate-burst': needs('x-rate-limit', ({ rate }) => rate),
     'x-circuit-breaker': ofSeveralConsumers,

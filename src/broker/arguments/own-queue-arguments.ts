@@ -42,6 +42,7 @@ export const keyWithLaterValue = (valueAt: (key: string) => unknown, version: nu
 
 const TURNS = ['oldest', 'fair'];
 const isTurns = (value: unknown): boolean => TURNS.includes(value as string);
+const FAILURE_FATES = ['dead-letter', 'hold'];
 const isConcurrency = (value: unknown): boolean =>
   Number.isInteger(value) && Number(value) >= 1 && Number(value) <= GROUP_CONCURRENCY_MAX;
 
@@ -206,6 +207,18 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'group',
     streams: 'of-others',
     policy: { precedence: 'policy', accepts: isTurns },
+  },
+  {
+    name: 'x-on-failure',
+    label: 'failure handling',
+    meaning:
+      'What happens to a message of a group that has failed for good: `dead-letter` (default) lets the group go on, and `hold` keeps the message at its place until it is retried or deleted.',
+    more: 'use/groups.md#hold-a-group-after-a-failure',
+    since: VERSIONS.v2_0_0,
+    value: requiresGroups(oneOf(FAILURE_FATES, 'invalid_on_failure')),
+    queues: 'group',
+    streams: 'of-others',
+    policy: { precedence: 'policy', accepts: value => FAILURE_FATES.includes(value as string) },
   },
   {
     name: 'x-parts',

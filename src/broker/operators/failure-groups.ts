@@ -29,6 +29,9 @@ export interface FailureGroup extends FailureKind {
 /** The dead-letter reasons that do not mean that a job has failed. A dead letter with a consumer's reason is grouped by that instead. */
 export const NOT_FAILED: ReadonlySet<string> = new Set(['expired', 'maxlen']);
 
+/** Stands for the reason of a job on hold that comes from a backup, which has no failed attempts. */
+export const RESTORED_ON_HOLD = 'failed before the backup';
+
 /** The groups of one page of messages. The caller adds up the groups of all pages. */
 export interface FailurePage {
   readonly groups: readonly FailureGroup[];

@@ -22,8 +22,8 @@ import { RouteCollector } from '../exchange-types/route-collector.ts';
 import { TopicTrie } from '../exchange-types/topic-trie.ts';
 import { valueToJson } from '../records/json-arguments.ts';
 import { queueDestination } from '../records/topology-records.ts';
-import type { FailureKind } from './failure-groups.ts';
-import { isInState, type Standing, type TrackedState } from './queued-jobs.ts';
+import { type FailureKind, RESTORED_ON_HOLD } from './failure-groups.ts';
+import { isInState, isOnHold, type Standing, type TrackedState } from './queued-jobs.ts';
 import type { StreamRange } from './stream-search.ts';
 import { meantPart, textPart } from './text-part.ts';
 
@@ -248,7 +248,7 @@ function partMatcher(search: MessageSearch, place: string): Matcher {
   const isInText = text === undefined ? undefined : match === 'part' ? textPart(text).isInBody : isIn(text);
   const isLike = key === undefined ? undefined : keyPattern(key);
   const hasFailed =
-    failure && isOfKind(failure, jobState && includesRetrying(jobState) ? lastAttemptIn(place) : deathIn(place));
+    failure && isOfKind(failure, jobState && includesRetrying(jobState) ? lastAttemptIn(place) : finalFailureIn(place));
   const hasAge = (search.beforeMs ?? search.afterMs) !== undefined;
   return message => {
     const { routingKey, properties, body, standing = READY } = message;
@@ -295,6 +295,15 @@ const lastAttemptIn =
   (place: string): FailureOf =>
   ({ standing }) =>
     standing?.failure && { queue: place, reason: standing.failure.reason };
+
+/** The failure of a dead letter, or of a job on hold. */
+function finalFailureIn(place: string): FailureOf {
+  const death = deathIn(place);
+  return message => {
+    const { standing = READY } = message;
+    return isOnHold(standing) ? { queue: place, reason: standing.failure?.reason ?? RESTORED_ON_HOLD } : death(message);
+  };
+}
 
 function isOfKind({ queue, reason, isExact }: FailureCriteria, failureOf: FailureOf): Matcher {
   const compare = reason === undefined ? undefined : reasonFilter(reason);

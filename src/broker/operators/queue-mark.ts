@@ -9,6 +9,8 @@ export interface QueueMark {
   readonly ready: number;
   /** The number of delayed messages. */
   readonly delayed: number;
+  /** The number of delayed messages that are on hold. Missing if there are none. */
+  readonly onHold?: number;
   /** The number of unacknowledged messages. */
   readonly unacked: number;
   /** The number of done jobs in the queue's history, if the question has asked for it. */
@@ -36,11 +38,12 @@ export interface LeftPartition {
 
 /** Adds up the marks of the partitions of a queue with `x-parts` (R34). All consumers are in all partitions. */
 export function markOfPartitions(parts: readonly QueueMark[]): QueueMark {
-  const sumOf = (name: 'ready' | 'delayed' | 'unacked' | 'moved' | 'purged'): number =>
-    parts.reduce((sum, partition) => sum + partition[name], 0);
+  const sumOf = (name: 'ready' | 'delayed' | 'onHold' | 'unacked' | 'moved' | 'purged'): number =>
+    parts.reduce((sum, partition) => sum + (partition[name] ?? 0), 0);
   const sums = {
     ready: sumOf('ready'),
     delayed: sumOf('delayed'),
+    onHold: sumOf('onHold'),
     unacked: sumOf('unacked'),
     moved: sumOf('moved'),
     purged: sumOf('purged'),

@@ -5,6 +5,7 @@ import { isCeleryTask } from '../../message/job-name.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { isPublishedRetry } from '../../message/published-retry.ts';
 import type { MessageState, MessageStatus } from '../../queue/commands/message-status.ts';
+import { ON_HOLD_MS } from '../../queue/commands/shard-time.ts';
 import { namedTimeIn } from '../session/publishing/delivery-times.ts';
 
 /** The delivery state of a message in its queue. `QueuedMessageRow` describes the fields. */
@@ -15,6 +16,9 @@ export interface Standing {
   readonly failure?: { readonly reason: string } | undefined;
 }
 
+/** Whether the job has failed for good, and keeps its place in its queue (`x-on-failure: hold`). */
+export const isOnHold = ({ restsUntilMs }: Pick<Standing, 'restsUntilMs'>): boolean => restsUntilMs === ON_HOLD_MS;
+
 /** Returns the state of the job in a message. `queueName` is the name of the queue that has the message. */
 export function queuedJobState(
   { isReady, restsUntilMs, returns }: Standing,
@@ -23,10 +27,11 @@ export function queuedJobState(
 ): QueuedJobState {
   if (isReady) return lastDeathOf(properties.headers, undefined, queueName) === undefined ? 'waiting' : 'failed';
   if (restsUntilMs === undefined) return 'running';
+  if (isOnHold({ restsUntilMs })) return 'failed';
   return returns > 0 || isPublishedRetry(properties) ? 'retrying' : 'scheduled';
 }
 
-/** Whether the job in a message of the queue `queueName` is in this state. A job that has ended can be there only as a dead letter. */
+/** Whether the job in a message of the queue `queueName` is in this state. A job that has ended can be there only as a dead letter, or on hold. */
 export function isInState(
   name: StateFilter,
   standing: Standing,
@@ -34,6 +39,7 @@ export function isInState(
   queueName: string,
 ): boolean {
   if (name === 'ready') return standing.isReady;
+  if (name === 'resting') return standing.restsUntilMs !== undefined;
   const [wanted, state] = [jobStateNamed(name), queuedJobState(standing, properties, queueName)];
   if (wanted === 'delayed') return isKindOfDelayed(state);
   if (wanted !== 'expired' && wanted !== 'dropped') return state === wanted;
@@ -57,11 +63,12 @@ export const isAmongStates = (
  * `x-delivery-time-header`. A published retry with the header `QUEUE_DELAYS` always waits for the queue's delay.
  */
 export function hasOwnTime(
-  { returns }: Standing,
+  { returns, restsUntilMs }: Standing,
   properties: BasicProperties,
   timeHeader: string | undefined,
   nowMs: number,
 ): boolean {
+  if (isOnHold({ restsUntilMs })) return false;
   const { headers } = properties;
   if (headers?.has(QUEUE_DELAYS) && isPublishedRetry(properties)) return false;
   const isLater = (name: string | undefined): boolean =>

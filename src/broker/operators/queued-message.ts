@@ -101,6 +101,8 @@ export interface SearchRequest extends Omit<PageRequest, 'skip' | 'countMax'> {
   readonly through?: number | undefined;
   /** Only messages that have returned to the queue. Releases without this feature include all. */
   readonly areReturned?: boolean | undefined;
+  /** Only barriers. */
+  readonly areBarriers?: boolean | undefined;
   /** Only the messages at these positions. */
   readonly places?: readonly MessagePosition[] | undefined;
   /** Only messages in this state. */

@@ -15,12 +15,21 @@ interface Row extends FailureGroup {
   readonly queue: string;
 }
 
+/** The dead-letter queues with messages, and the queues with jobs on hold. */
+async function queuesWithFailures(client: AdminClient): Promise<NameInVhost[]> {
+  const [dead, work] = await Promise.all([
+    client.api('GET', 'warren/failed-queues'),
+    client.api('GET', 'warren/work-queues'),
+  ]);
+  return [...dead, ...work.filter(queue => queue.on_hold)];
+}
+
 async function* groupsIn(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<Row>> {
   const vhost = flags.get('vhost');
   const queues =
     positionals.length > 0
       ? positionals.map(name => ({ vhost: vhost ?? '/', name }))
-      : (await client.api('GET', 'warren/failed-queues')).filter(queue => vhost === undefined || queue.vhost === vhost);
+      : (await queuesWithFailures(client)).filter(queue => vhost === undefined || queue.vhost === vhost);
   for (const queue of queues) yield { rows: await groupsOf(client, queue) };
 }
 
@@ -49,7 +58,7 @@ export const FAILURE_COMMANDS: readonly Command[] = [
     positionals: [{ name: 'QUEUE', count: 'many' }],
     help: 'List why messages failed: groups by queue and reason, with their numbers',
     details:
-      'Reasons that differ only in numbers and ids count as one; "exactReasons" are the commonest of them. Without a queue, all dead-letter queues with messages are listed, in all virtual hosts unless --vhost is given. "retried" messages are still in the queue where they failed.',
+      'Reasons that differ only in numbers and ids count as one; "exactReasons" are the commonest of them. Without a queue, all dead-letter queues with messages, and all queues with jobs on hold, are listed, in all virtual hosts unless --vhost is given. "retried" messages are still in the queue where they failed.',
     flags: [VHOST_FLAG],
     columns: [
       { name: 'queue', value: ({ queue }) => queue },

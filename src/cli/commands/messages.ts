@@ -150,7 +150,7 @@ export const MESSAGE_COMMANDS: readonly Command[] = [
     flags: [IN_VHOST, ...REDRIVE_FLAGS],
     help: 'Send dead-lettered messages back to their original queues',
     details:
-      'Messages are restored as published; their retry count starts again. A message whose queue no longer exists stays. This is a bulk operation, which continues if you interrupt the command.',
+      'Messages are restored as published; their retry count starts again. A message whose queue no longer exists stays. In a queue with jobs on hold, these run again at their places. This is a bulk operation, which continues if you interrupt the command.',
     run: given => run('redrive', REDRIVE_FLAGS, given),
   },
   {

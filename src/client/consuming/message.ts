@@ -102,6 +102,10 @@ export class Message {
   }
 
   /** Internal to the client: returns the name of a completed step that could not be saved, if there is one. */
+  static progress(message: Message): Progress {
+    return message.#progressed;
+  }
+
   static unsavedStep(message: Message): string | undefined {
     return message.#progress?.unsavedStep;
   }

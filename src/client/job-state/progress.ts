@@ -116,6 +116,20 @@ export class Progress {
     return this.#resultOf(name);
   }
 
+  /** The value that `record` has saved under this name, in any attempt. */
+  saved(name: string): unknown {
+    return this.#steps.has(name) ? this.#resultOf(name) : undefined;
+  }
+
+  /** Saves a value among the steps, in place of an earlier one. Unlike a step, it rejects unless the value is stored. */
+  async record(name: string, value: unknown): Promise<void> {
+    const step = savedValueOf(value);
+    if (!this.#fits(this.#progress, [name, step])) throw new PermanentError(NO_ROOM);
+    this.#steps.set(name, step);
+    if (!(await this.#store(textOf({ progress: this.#progress, steps: this.#steps }), undefined)))
+      throw refusedProgress();
+  }
+
   #keep(name: string, result: unknown): void {
     try {
       const step = savedValueOf(result);

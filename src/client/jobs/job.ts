@@ -1,14 +1,21 @@
+import { BARRIER_HEADER, BATCH_HEADER, PARENT_QUEUE_HEADER, PARTS_HEADER } from '../../message/batch.ts';
 import { ID_HEADER, KEY_HEADER, keyOf } from '../../message/job-key.ts';
 import { RETRY_HEADERS } from '../../message/own-retries.ts';
 import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts';
 import { PROGRESS } from '../job-state/progress.ts';
-import type { AsSaved } from '../values/arriving-types.ts';
+import { mayBeUnawaited } from '../link/unawaited.ts';
+import type { AsJson, AsSaved } from '../values/arriving-types.ts';
 import { checked } from '../values/checks.ts';
 import { markClass, messageOf } from '../values/errors.ts';
 import type { Value } from '../values/fields.ts';
+import { PermanentError } from '../values/permanent-error.ts';
+import { type FinalJob, type Parent, partResults, publishBatch } from './batch.ts';
+import type { PartQueue } from './batch-publisher.ts';
 import { ownAttempts } from './retry-rules.ts';
 
 const OWN_HEADERS: ReadonlySet<string> = new Set([ID_HEADER, KEY_HEADER, ...Object.values(RETRY_HEADERS)]);
+/** A job with these headers would join the batch. */
+const BATCH_HEADERS: ReadonlySet<string> = new Set([BATCH_HEADER, BARRIER_HEADER, PARTS_HEADER, PARENT_QUEUE_HEADER]);
 
 /** The current attempt at a job. A worker's handler gets it as its second argument. */
 export interface Job {
@@ -51,6 +58,21 @@ export interface Job {
    * Throws if this attempt has already ended.
    */
   step<Result>(name: string, run: () => Result | Promise<Result>): Promise<AsSaved<Result>>;
+  /**
+   * Publishes each item as a job (a part), and then a final job, which runs when all parts have succeeded. `queue` needs the option
+   * `batches: true`. Resolves when all are stored. A later attempt continues where this one has ended, so `items` must then be the same,
+   * in the same order. A job has at most one batch.
+   */
+  batch<Input>(
+    queue: PartQueue<Input>,
+    items: Iterable<NoInfer<Input>> | AsyncIterable<NoInfer<Input>>,
+    final: FinalJob<NoInfer<Input>>,
+  ): Promise<void>;
+  /**
+   * In the final job of a batch, yields the result of each part, in the order of the items. It throws `NO_RESULT` at a part that was
+   * cancelled or deleted, or whose result is older than the queue's `track`.
+   */
+  partResults<Result = unknown>(): AsyncIterable<AsJson<Result>>;
 }
 
 /** Throw this error from a handler to choose the delay before the next attempt: `new RetryError({ afterMs: 60_000 })`. */
@@ -70,12 +92,18 @@ export class RetryError extends Error {
 }
 markClass(RetryError, 'RetryError');
 
+/** Where a worker gets its jobs. */
+type Source = Pick<Parent, 'broker' | 'queue'>;
+
 export class Attempt implements Job {
   readonly #message: Message;
   readonly #idHeader: string | undefined;
   readonly #queueAttempts: number;
+  readonly #source: Source;
+  #hasBatch = false;
 
-  constructor(message: Message, idHeader: string | undefined, queueAttempts: number) {
+  constructor(message: Message, idHeader: string | undefined, queueAttempts: number, source: Source) {
+    this.#source = source;
     this.#queueAttempts = queueAttempts;
     this.#idHeader = idHeader;
     this.#message = message;
@@ -110,8 +138,12 @@ export class Attempt implements Job {
    * as a duplicate, or inherit this job's progress and retry options.
    */
   get headers(): Readonly<Record<string, Value>> {
+    const isOfBatch = BATCH_HEADER in this.#message.headers;
     const isOwn = (name: string): boolean =>
-      OWN_HEADERS.has(name) || name === this.#idHeader || name.startsWith(PROGRESS);
+      OWN_HEADERS.has(name) ||
+      (isOfBatch && BATCH_HEADERS.has(name)) ||
+      name === this.#idHeader ||
+      name.startsWith(PROGRESS);
     return Object.fromEntries(Object.entries(this.#message.headers).filter(([name]) => !isOwn(name)));
   }
 
@@ -133,7 +165,23 @@ export class Attempt implements Job {
     return JSON.parse(JSON.stringify(fields, (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value)));
   }
 
-  // `saveProgress` and `step` are bound, because handlers take the job apart: `(data, { step }) => ...`.
+  // The methods are bound, because handlers take the job apart: `(data, { step }) => ...`.
   readonly saveProgress: Job['saveProgress'] = (progress, options) => this.#message.saveProgress(progress, options);
   readonly step: Job['step'] = (...call) => this.#message.step(...call);
+  readonly batch: Job['batch'] = (...call) =>
+    mayBeUnawaited('batch', this.#batch(...call), this.#source.broker.link.notices);
+  readonly partResults = (() => partResults(this.#parent)) as Job['partResults'];
+
+  get #parent(): Parent {
+    return { ...this.#source, id: this.id, message: this.#message };
+  }
+
+  async #batch(...call: Parameters<Job['batch']>): Promise<void> {
+    if (this.#hasBatch) throw new PermanentError('a job has at most one batch; its final job can begin the next one');
+    this.#hasBatch = true;
+    await publishBatch(this.#parent, ...call).catch(error => {
+      this.#hasBatch = false;
+      throw error;
+    });
+  }
 }

@@ -4,7 +4,7 @@ import { failedQueueOf } from '../../message/failed-queue.ts';
 import { ID_HEADER, RUN_HEADER } from '../../message/job-key.ts';
 import { PROBE_MARK } from '../../message/note-headers.ts';
 import type { MessageState } from '../job-state/message-state.ts';
-import { pathOf } from '../link/link.ts';
+import { type Link, pathOf } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import type { OnConfirm } from '../publishing/publisher.ts';
 import type { Broker } from '../queues/broker.ts';
@@ -15,6 +15,7 @@ import { type Checks, callback, checked, milliseconds, nonEmptyText, noOptions, 
 import { closed, invalid } from '../values/errors.ts';
 import { JSON_TYPE, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import { inSpan } from '../values/tracing.ts';
+import { argumentReaders, type BatchProgress, batchProgress } from './batch.ts';
 import { CheckedPublishes } from './checked-publishes.ts';
 import type { Job } from './job.ts';
 import { jsonOfData, knownData, parsedData } from './job-data.ts';
@@ -119,8 +120,10 @@ export class JobHandle<Result = unknown> {
   /** True if `publish` has dropped the job as a duplicate; the handle then refers to the earlier job with the id or key. */
   readonly isDuplicate: boolean;
   readonly #queue: Queue;
+  readonly #link: Link;
 
-  constructor(queue: Queue, id: string, isDuplicate = false) {
+  constructor(link: Link, queue: Queue, id: string, isDuplicate = false) {
+    this.#link = link;
     this.isDuplicate = isDuplicate;
     this.#queue = queue;
     this.id = id;
@@ -144,7 +147,16 @@ export class JobHandle<Result = unknown> {
     return this.#queue.watch(this.id, checked<WaitOptions>('watch', options, WAIT));
   }
 
-  /** Cancels the job, and returns its new state. No further attempt starts, and the `signal` of a running attempt is aborted. */
+  /** Returns how far the job's batch has come. It is undefined until the job has published all parts of one (`Job.batch`). */
+  async batch(...none: []): Promise<BatchProgress | undefined> {
+    noOptions('batch', none);
+    return batchProgress(this.#link, this.#queue.name, this.id);
+  }
+
+  /**
+   * Cancels the job, and returns its new state. No further attempt starts, and the `signal` of a running attempt is aborted. The parts and
+   * the final job of its batch are cancelled, too, even if the job itself is done.
+   */
   cancel(...none: []): Promise<MessageState> {
     return this.#queue.cancel(this.id, ...none);
   }
@@ -180,6 +192,11 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     this.#workerWarning = declared.workerWarning;
     this.#schema = schema;
     this.#checked = new CheckedPublishes(broker.link, name);
+    argumentReaders.set(this, async isFresh => {
+      if (isFresh) this.#reading ??= this.#readArguments();
+      await this.#reading;
+      return this.#arguments;
+    });
   }
 
   /**
@@ -257,13 +274,13 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
       const check = validated(this.#schema, parsedData(body));
       await this.#broker.beforeClose(this.#checked.publish({ check, group, signal, send: traced }));
     }
-    return new JobHandle(this.#byIdOnly, jobId, isDuplicate);
+    return new JobHandle(this.#broker.link, this.#byIdOnly, jobId, isDuplicate);
   }
 
   /** Returns the handle of a job that was published earlier, by its id. A key stands for the last job with it at the time of each call. It does not check that the job exists. */
   job(id: string, ...none: []): JobHandle<Result> {
     noOptions('job', none);
-    return new JobHandle(this.queue, nonEmptyText('id', id));
+    return new JobHandle(this.#broker.link, this.queue, nonEmptyText('id', id));
   }
 
   /**
@@ -293,6 +310,10 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   ): Worker {
     callback('the handler', handler);
     if (this.#broker.link.isClosed) throw closed();
+    if (this.#arguments['x-on-failure'] === 'hold')
+      this.#broker.link.notices.warn(
+        `queue '${this.queue.name}': workFailed does not get the failed jobs of groups, which are on hold`,
+      );
     const handle = (data: unknown, job: Job): unknown => {
       const { 'x-failure-reason': given, 'x-last-death-reason': cause } = job.headers;
       return handler(data as Handled | undefined, Object.assign(job, { reason: String(given ?? cause ?? '') }));

@@ -55,6 +55,7 @@ const PARTNERS: { readonly [Name in Option]?: readonly Option[] } = {
   cacheSize: ['cacheTtlMs'],
   groupConcurrency: ['groupHeader'],
   groupTurns: ['groupHeader'],
+  onFailure: ['groupHeader'],
   groupRateLimit: ['groupHeader'],
   rateBurst: ['rateLimit'],
   historyMaxMessages: ['historyMaxAge', 'historyMaxBytes'],

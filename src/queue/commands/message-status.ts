@@ -17,7 +17,8 @@ import { END_TEXT_CHARS_MAX, REMEMBERED_MAX } from './limits.ts';
 
 /**
  * The states of a message in one queue. `unknown`: the queue does not know the id. `delayed`: it waits for a certain time. `running`: a
- * consumer has it. The others are ends: `done`: acknowledged. `delivered`: sent to a consumer that does not acknowledge. `moved`, `purged`:
+ * consumer has it. `on_hold`: it has failed for good, and keeps its place.
+ * The others are ends: `done`: acknowledged. `delivered`: sent to a consumer that does not acknowledge. `moved`, `purged`:
  * moved or deleted by an operator. `replaced`: a newer message has its id. The rest: reasons of dead letters. The order is on disk.
  */
 export const MESSAGE_STATES = [
@@ -35,10 +36,11 @@ export const MESSAGE_STATES = [
   'expired',
   'maxlen',
   'replaced',
+  'on_hold',
 ] as const;
 export type MessageState = (typeof MESSAGE_STATES)[number];
 /** How a message left its queue. */
-export type MessageEnd = Exclude<MessageState, 'unknown' | 'waiting' | 'delayed' | 'running'>;
+export type MessageEnd = Exclude<MessageState, 'unknown' | 'waiting' | 'delayed' | 'running' | 'on_hold'>;
 
 /** The details of a state or an end. A field is undefined if it does not apply, or is not known. */
 export interface StatusDetails {
@@ -57,7 +59,8 @@ export const isRetried = ({ state, reason, exchange }: StatusDetails & { readonl
   state === 'rejected' && exchange === undefined && tellsOfRetry(reason);
 
 const detail = optional(text(END_TEXT_CHARS_MAX));
-const isEnd = (state: MessageState): boolean => MESSAGE_STATES.indexOf(state) >= MESSAGE_STATES.indexOf('done');
+const isEnd = (state: MessageState): boolean =>
+  state !== 'on_hold' && MESSAGE_STATES.indexOf(state) >= MESSAGE_STATES.indexOf('done');
 
 const knownEnd = record({
   digest,

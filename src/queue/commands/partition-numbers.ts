@@ -50,18 +50,21 @@ export interface PartitionNumbers extends Numbers {
   readonly leases?: number;
   /** The number of delayed messages in the old shard that wait for a retry. Missing if it is 0, and before `VERSIONS.v1_1_0`. */
   readonly retrying?: number;
+  /** The number of delayed messages in the old shard that are on hold. Missing if it is 0. */
+  readonly onHold?: number;
 }
 
 type Some = { readonly [Name in keyof Numbers]?: number | undefined };
 
 export const partitionNumbers = (
-  numbers: Some & { readonly leases?: number | undefined; readonly retrying?: number | undefined },
+  numbers: Some & { readonly [Name in 'leases' | 'retrying' | 'onHold']?: number | undefined },
   heldGroups: PartitionNumbers['heldGroups'],
 ): PartitionNumbers => ({
   ...(Object.fromEntries(NAMES.map(name => [name, toInteger(numbers[name] ?? 0)])) as Numbers),
   heldGroups,
   ...(numbers.leases && { leases: numbers.leases }),
   ...(numbers.retrying && { retrying: numbers.retrying }),
+  ...(numbers.onHold && { onHold: numbers.onHold }),
 });
 
 const toInteger = (value: number): number => (Number.isFinite(value) ? Math.round(value) : 0);
@@ -73,6 +76,8 @@ const LEASES_FOLLOW = 0xffff_fffe;
  * A marker in the encoding of `PartitionNumbers`: the field `retrying` follows. If `LEASES_FOLLOW` is present, it comes after that field.
  */
 const RETRYING_FOLLOWS = 0xffff_fffd;
+/** Like `RETRYING_FOLLOWS` for the field `onHold`, which comes before both. */
+const ON_HOLD_FOLLOWS = 0xffff_fffc;
 
 export const storedHeldGroups = layout<PartitionNumbers['heldGroups']>(
   (out, messageGroups) => {
@@ -88,6 +93,10 @@ const readGroups = (from: ByteReader, count: number): PartitionNumbers['heldGrou
 export const storedPartitionNumbers = layout<PartitionNumbers>(
   (out, numbers) => {
     for (const name of NAMES) out.u48(numbers[name]);
+    if (numbers.onHold !== undefined) {
+      out.u32(ON_HOLD_FOLLOWS);
+      out.u48(numbers.onHold);
+    }
     if (numbers.retrying !== undefined) {
       out.u32(RETRYING_FOLLOWS);
       out.u48(numbers.retrying);
@@ -98,6 +107,7 @@ export const storedPartitionNumbers = layout<PartitionNumbers>(
   from => {
     const numbers = Object.fromEntries(NAMES.map(name => [name, from.u48()]));
     let count = from.u32();
+    if (count === ON_HOLD_FOLLOWS) [numbers.onHold, count] = [from.u48(), from.u32()];
     if (count === RETRYING_FOLLOWS) [numbers.retrying, count] = [from.u48(), from.u32()];
     if (count !== LEASES_FOLLOW) return partitionNumbers(numbers, readGroups(from, count));
     return partitionNumbers({ ...numbers, leases: from.u32() }, storedHeldGroups.read(from));
@@ -123,5 +133,6 @@ export function withPartition<Numbers extends Some>(
   }
   if (typeof whole.consumers === 'number') whole.consumers += partition.leases ?? 0;
   if (typeof whole.retrying === 'number') whole.retrying += partition.retrying ?? 0;
+  if (typeof whole.onHold === 'number') whole.onHold += partition.onHold ?? 0;
   return whole as Numbers;
 }

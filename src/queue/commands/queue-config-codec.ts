@@ -150,6 +150,7 @@ const FIELDS = new FlaggedFields<keyof Fields>({
   groupRateStepMs: { since: 17, as: 'u48', of: 'queues', needs: 'groupRateThousandths', range: STEPS_MS },
   rateMaxStepMs: { since: 17, as: 'u48', of: 'queues', needs: 'rateMaxThousandths', range: STEPS_MS },
   isFailedTarget: { since: 18, as: 'nothing', of: 'queues', needs: 'deadLetterExchange' },
+  holdsFailed: { since: 18, as: 'nothing', of: 'queues', needs: 'groupHeader' },
 });
 
 /** The latest version of the format. A configuration is written in the lowest version that has all fields that it needs. */
@@ -210,6 +211,7 @@ const fieldsOf = (config: QueueConfig, target = config.deadLetter ?? config.fail
   historyMessages: config.history?.maxMessages,
   groupConcurrency: config.groupConcurrency,
   fairTurns: config.fairTurns,
+  holdsFailed: config.holdsFailed,
   rateMaxThousandths: config.rateMax && thousandthsOf(config.rateMax),
   letterArguments: target?.declared,
   trackMs: config.track?.ms,
@@ -277,6 +279,7 @@ function configOf(vhost: string, name: string, fields: Fields): Required<QueueCo
     groupHeader: fields.groupHeader,
     groupConcurrency: fields.groupConcurrency,
     fairTurns: fields.fairTurns === true,
+    holdsFailed: fields.holdsFailed || undefined,
     rate: rateOf(fields),
     groupRate: fields.groupRateThousandths && perSecondOf(fields.groupRateThousandths, fields.groupRateStepMs),
     rateMax: fields.rateMaxThousandths && perSecondOf(fields.rateMaxThousandths, fields.rateMaxStepMs),

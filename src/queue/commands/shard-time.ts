@@ -1,6 +1,12 @@
 /** The shard time of an event that never happens, such as the expiry of a message without a time to live. */
 export const NEVER = Number.POSITIVE_INFINITY;
 
+/**
+ * The due time of a job on hold (`rules/settling/requeue.ts`), both in shard time and as a time of day. No clock reaches it. Unlike `NEVER`,
+ * it fits into commands and JSON, so whatever carries a delay carries a hold: a checkpoint, a backup, a message that an operator has taken.
+ */
+export const ON_HOLD_MS = 2 ** 48 - 1;
+
 /** Shard time runs slower than the monotonic clock by this factor while it is ahead of the wall clocks (R28). */
 export const SLOWING = 0.1;
 /** Shard time jumps if it is further behind the wall clocks. */

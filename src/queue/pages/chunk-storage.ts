@@ -3,7 +3,7 @@ import type { Digest } from '../../lib/digest.ts';
 import { UUID_WORDS } from '../../lib/uuid.ts';
 import type { OwnRetries } from '../../message/own-retries.ts';
 import { CHUNK_REFERENCES, CHUNK_STORAGES_KEPT, SMALL_STORAGES_KEPT, SUSPECT_CRASHES } from '../commands/limits.ts';
-import { NEVER } from '../commands/shard-time.ts';
+import { NEVER, ON_HOLD_MS } from '../commands/shard-time.ts';
 import type { ArrivingMessage } from './arriving-message.ts';
 import { MessageGroupColumns } from './message-group-columns.ts';
 import type { Notes } from './notes.ts';
@@ -480,6 +480,18 @@ export class ChunkStorage {
 
   isDeferred(slot: number): boolean {
     return this.deferrals !== undefined && this.deferrals[slot] !== 0 && this.deferrals[slot] !== WAS_DEFERRED;
+  }
+
+  /** Whether the job has failed for good, and keeps its place until an operator retries or removes it. */
+  isOnHold(slot: number): boolean {
+    return this.states[slot] === ReferenceState.delayed && this.dueMs(slot) === ON_HOLD_MS;
+  }
+
+  /** Gives the message all its attempts back. It still counts as delivered before. */
+  forgetAttempts(slot: number): void {
+    this.counts[slot] = 1;
+    this.pardonColumn()[slot] = 1;
+    if (this.marks !== undefined) this.setCrashes(slot, 0);
   }
 
   /** Shard time until which a message waits aside. Its state must have a due time. */

@@ -1,7 +1,15 @@
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
 import type { MessageStatus } from '../commands/message-status.ts';
-import { type DayOffset, LAG_MAX_MS, LAG_STEP_MS, NEVER, SLOWING, timeOfShard } from '../commands/shard-time.ts';
+import {
+  type DayOffset,
+  LAG_MAX_MS,
+  LAG_STEP_MS,
+  NEVER,
+  ON_HOLD_MS,
+  SLOWING,
+  timeOfShard,
+} from '../commands/shard-time.ts';
 import type { StreamOffset } from '../commands/stream-offset.ts';
 import { PageKind, type PageTracker, StatePage } from './checkpoint-pages.ts';
 
@@ -121,7 +129,7 @@ export class DayTimes extends StatePage {
   dayMs(timeMs: number): number;
   dayMs(timeMs: number | undefined): number | undefined;
   dayMs(timeMs: number | undefined): number | undefined {
-    return timeMs && dayIn(this.#periodAt(timeMs), timeMs);
+    return timeMs === ON_HOLD_MS ? timeMs : timeMs && dayIn(this.#periodAt(timeMs), timeMs);
   }
 
   /** The earliest and the latest time of day at which an entry between these shard times can have been written. */
@@ -165,7 +173,7 @@ export class DayTimes extends StatePage {
   /** The shard time at which a message with this delivery time is due. 0 stands for no time. */
   dueMs(dayMs: number): number {
     const last = this.#periods.at(-1);
-    if (last === undefined || dayMs === 0) return dayMs;
+    if (last === undefined || dayMs === 0 || dayMs === ON_HOLD_MS) return dayMs;
     const timeMs = timeOfShard(dayMs, last.fromMs, last);
     return Math.max(0, aheadIn(last, timeMs) > 0 ? timeMs + FORECAST_ERROR_MS : timeMs);
   }

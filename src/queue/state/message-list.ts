@@ -54,6 +54,8 @@ export class MessageList {
   delayedBytes = 0;
   /** The number of delayed messages that wait for a retry. */
   retrying = 0;
+  /** The number of delayed messages that are on hold. They do not count as `retrying`. */
+  onHold = 0;
   /** The number of delayed messages that are deferred: they count as arriving only when they are due (`deferred-messages.ts`). */
   deferred = 0;
   deferredBytes = 0;
@@ -226,7 +228,8 @@ export class MessageList {
     const position = chunk.positionAt(slot);
     if (states[slot] === ReferenceState.delayed) {
       this.delayed++;
-      if (chunk.storage!.isRetry(slot)) this.retrying++;
+      if (chunk.storage!.isOnHold(slot)) this.onHold++;
+      else if (chunk.storage!.isRetry(slot)) this.retrying++;
       this.delayedBytes += chunk.storage!.sizeAt(slot);
     } else this.readyBytes += chunk.storage!.sizeAt(slot);
     if (states[slot] !== ReferenceState.delayed) this.#behindCursor?.add(chunk.priority, position);
@@ -272,7 +275,8 @@ export class MessageList {
     const state = storage!.states[slot];
     if (state === ReferenceState.delayed) {
       this.delayed--;
-      if (storage!.isRetry(slot)) this.retrying--;
+      if (storage!.isOnHold(slot)) this.onHold--;
+      else if (storage!.isRetry(slot)) this.retrying--;
       this.delayedBytes -= size;
       if (!storage!.isDeferred(slot)) return;
       this.deferred--;
@@ -297,7 +301,7 @@ export class MessageList {
     const retries = storage.retries!;
     for (let slot = 0; slot < chunk.slots; slot++) {
       const isWaiting = chunk.generation === this.generation && storage.states[slot] === ReferenceState.delayed;
-      const wasCounted = isWaiting && storage.isRetry(slot);
+      const wasCounted = isWaiting && storage.isRetry(slot) && !storage.isOnHold(slot);
       retries[slot]! &= IS_DELAYED_RETRY;
       if (wasCounted && !storage.isRetry(slot)) this.retrying--;
     }
@@ -475,6 +479,7 @@ export class MessageList {
     this.readyBytes = 0;
     this.delayed = 0;
     this.retrying = 0;
+    this.onHold = 0;
     this.delayedBytes = 0;
     this.deferred = 0;
     this.deferredBytes = 0;

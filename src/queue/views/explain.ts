@@ -37,10 +37,21 @@ export interface IdleConsumer extends ConsumerAddress {
 /**
  * Why messages wait. `consumers`: none of them can take one, each for its own reason. `release`: no consumer has the release that they need.
  * `group`: a consumer has earlier messages of their groups. `group-pause`: these are delayed, or held back by the rate of the group.
- * `same-id`: a consumer has a message with the same id. `delay`: they are delayed.
+ * `same-id`: a consumer has a message with the same id. `delay`: they are delayed. `on-hold`: they have failed for good, and keep
+ * their places. `group-on-hold`: such a job is the first of their group.
  */
 export type WaitReason =
-  QueueWait | 'shared-limit' | 'no-consumer' | 'consumers' | 'release' | 'group' | 'group-pause' | 'same-id' | 'delay';
+  | QueueWait
+  | 'shared-limit'
+  | 'no-consumer'
+  | 'consumers'
+  | 'release'
+  | 'group'
+  | 'group-pause'
+  | 'same-id'
+  | 'delay'
+  | 'on-hold'
+  | 'group-on-hold';
 
 /** Messages that wait for the same reason. */
 export interface WaitingMessages {
@@ -94,7 +105,7 @@ function idleReason(state: ShardState, queue: QueueState, consumer: QueueConsume
 }
 
 function* waitingMessages(state: ShardState, queue: QueueState): Generator<WaitingMessages> {
-  const { ready, reserved, suspects, behind, delayed, firstDueMs } = queue.messages;
+  const { ready, reserved, suspects, behind, delayed, onHold, firstDueMs } = queue.messages;
   const held = (rateAllows(state, queue) ? breakerWait(state, queue, 'ready') : 'rate') ?? permitWait(queue);
   // Limits also hold back workers that poll. The queue knows these once they have got a message, or have missed a permit.
   const isPolled = held === 'shared-limit' || (held !== undefined && queue.consumers !== undefined);
@@ -105,7 +116,8 @@ function* waitingMessages(state: ShardState, queue: QueueState): Generator<Waiti
   yield { reason, messages: ready + suspects + reserved - missing };
   if (missing > 0) yield { reason: 'release', messages: missing, ...missingRelease(queue) };
   if (behind > reserved) yield { messages: behind - reserved, ...whyBehind(queue) };
-  yield { reason: 'delay', messages: delayed, untilMs: firstDueMs };
+  yield { reason: 'delay', messages: delayed - onHold, untilMs: firstDueMs };
+  yield { reason: 'on-hold', messages: onHold };
 }
 
 /** Why the first message waits that is behind others. */
@@ -119,6 +131,7 @@ function whyBehind({ messages, queuedIds, grouped, consumers }: QueueState): Omi
   const front = grouped!.frontOf(messageGroup)!;
   const first = messages.chunkOfHeld(front);
   const at = first.slotOf(front);
+  if (first.storage!.isOnHold(at)) return { reason: 'group-on-hold' };
   const state = first.storage!.states[at];
   if (state === ReferenceState.delayed || state === ReferenceState.paced)
     return { reason: 'group-pause', untilMs: first.storage!.dueMs(at) };

@@ -21,7 +21,7 @@ export interface LongMessageGroup {
   /** Shard time since which the next message of the group is ready. Undefined: none is ready. */
   readonly readySinceMs: number | undefined;
   /** The first message is with a consumer (`held`), delayed (`resting`), waits for the rate (`paced`), or is `ready`. */
-  readonly first: 'held' | 'resting' | 'paced' | 'ready';
+  readonly first: 'held' | 'resting' | 'paced' | 'ready' | 'failed';
   /** Shard time since which a consumer has the first message, or until which it waits. */
   readonly atMs: number | undefined;
   readonly holder: Holder | undefined;
@@ -148,6 +148,7 @@ function firstAt(
   const chunk = grouped.chunkOfHeld(position);
   const i = chunk.slotOf(position);
   const storage = chunk.storage!;
+  if (storage.isOnHold(i)) return { first: 'failed', atMs: undefined, body: bodyAt(state, chunk, i) };
   const name = STATES.get(storage.states[i]!);
   const atMs = name === 'held' ? storage.heldSinceMs(i) || undefined : name && storage.dueMs(i);
   return { first: name ?? 'ready', atMs, body: bodyAt(state, chunk, i) };

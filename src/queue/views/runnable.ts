@@ -30,7 +30,7 @@ export function runnableJobs(queue: QueueState, facts: RunnableFacts): number | 
   const running = messages.unacked + unacked;
   if (queue.pausedMs !== undefined) return running;
   if (circuit?.isOpen || circuitOpenSinceMs > 0)
-    return Math.max(running, Math.min(1, messages.waiting + messages.delayed + ready + resting));
+    return Math.max(running, Math.min(1, messages.waiting + messages.delayed - messages.onHold + ready + resting));
   const waiting = KINDS.reduce((sum, kind) => sum + messages[kind], ready - behind);
   if (waiting === 0) return running;
   if (config.singleActive || queue.exclusiveConsumer !== undefined) return Math.max(1, running);

@@ -120,6 +120,7 @@ const COMMON = {
   groupRateLimit: count,
   groupConcurrency: count,
   groupTurns: one('fair'),
+  onFailure: one('hold'),
   circuitBreaker: count,
   groupHeader: text,
   maxPriority: count,
@@ -152,6 +153,7 @@ export const CALLS = {
         ...COMMON,
         attempts: count,
         schema: wrong,
+        batches: flag,
         keepDone: age,
         keepFailed: age,
         keepFailedMax: count,
@@ -294,6 +296,6 @@ export const CALLS = {
     ],
     unschedule: [text],
   } satisfies Calls<Client.Jobs>,
-  job: { result: [wait], status: [], watch: [wait], cancel: [] } satisfies Calls<Client.JobHandle>,
+  job: { result: [wait], status: [], watch: [wait], batch: [], cancel: [] } satisfies Calls<Client.JobHandle>,
   worker: { stop: [stop] } satisfies Calls<Client.Worker>,
 };

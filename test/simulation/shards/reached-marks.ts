@@ -36,6 +36,7 @@ export const REACHED_ELSEWHERE: Readonly<Record<string, string>> = {
   'shard.release-stopped': NO_CANARIES,
   'shard.release-forgotten': 'its operator never forgets a release',
   'shard.retry-runs-now': 'its operator never retries jobs',
+  'shard.job-on-hold': 'its queues put no job on hold',
   'shard.rate-set': 'its operator never sets a rate',
   'shard.deferred-message-moves': 'its publishers defer no message',
   'shard.letter-refused':

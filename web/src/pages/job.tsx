@@ -4,6 +4,7 @@ import { usePolled } from '../lib/polled.ts';
 import { href, useRoute } from '../lib/route.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { NO_ID } from './job/address.ts';
+import { JobBatch } from './job/job-batch.tsx';
 import { JobActions, JobDetails } from './job/job-details.tsx';
 import { type SoughtJob, useJobMessage } from './job/job-message.ts';
 import { useWorkQueue } from './jobs/work-queue.ts';
@@ -76,6 +77,7 @@ export function JobPage({ vhost, queue, id }: JobProps) {
         <Outdated error={error?.status === 401 || error?.status === 403 ? undefined : error} />
       )}
       <JobDetails status={status} message={message} />
+      {known !== undefined && <JobBatch vhost={vhost} queue={queue} id={id} />}
       {work !== undefined && (found.error !== undefined || (found.isLooking && status === undefined)) && (
         <Waiting error={found.error} />
       )}

@@ -1,5 +1,6 @@
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { type Digest, digestOf } from '../../../lib/digest.ts';
+import { BARRIER_HEADER } from '../../../message/batch.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { type MessageGroup, type PublishId, TRACKED_ID } from '../../../message/message-block.ts';
 import { messageIdOf, trackedIdOf } from '../../../message/properties.ts';
@@ -40,12 +41,9 @@ export function messageGroupsOf(
   return messageGroups.length === 0 ? undefined : messageGroups;
 }
 
-/** With `true`, a message waits until no earlier message of its group is in the queue, and later ones wait for it. */
-const BARRIER = 'x-group-barrier';
-
 /** Whether a message is a barrier in its groups. */
 export const isBarrier = (message: Pick<Routable, 'headers'>): boolean => {
-  const field = message.headers()?.get(BARRIER);
+  const field = message.headers()?.get(BARRIER_HEADER);
   // Some protocols only have texts.
   return field !== undefined && 'value' in field && String(field.value) === 'true';
 };

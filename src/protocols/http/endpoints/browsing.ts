@@ -3,6 +3,7 @@ import { BROWSED_BODY_BYTES_MAX } from '../../../admin/messages/messages.ts';
 import { bodyBytesOf, parseMessagePosition, positionText } from '../../../admin/messages/queued-message.ts';
 import { decodedResult } from '../../../admin/messages/result-pieces.ts';
 import type { SessionAccess } from '../../../broker/access/session-access.ts';
+import { isOnHold } from '../../../broker/operators/queued-jobs.ts';
 import { type QueuedMessageRow, queuedStateOf } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { doubtCount } from '../../../http-api/doubts.ts';
@@ -228,7 +229,7 @@ export function messageJson(row: QueuedMessageRow, truncate: number) {
   return {
     position: positionText(row),
     state: queuedStateOf(row),
-    rests_until: restsUntilMs && Math.ceil(restsUntilMs),
+    ...(isOnHold(row) ? { on_hold: true } : { rests_until: restsUntilMs && Math.ceil(restsUntilMs) }),
     redelivered: returns > 0,
     delivery_count: returns,
     last_failure: failure && { at: failure.timeMs, worker: failure.worker, reason: failure.reason },

@@ -9,9 +9,9 @@ import { vhostOf } from '../requests/vhost-scope.ts';
 import { stateJson } from '../rows/message-state.ts';
 import { refusalToSee } from './browsing.ts';
 
-/** The command that sends a failed step back, if the name of its dead-letter queue is known. */
-function redriveOf(vhost: string, { id, status }: Step): string | undefined {
-  const queue = status?.exchange === '' ? status.routingKey : undefined;
+/** The command that sends a failed step back, if it is on hold, or the name of its dead-letter queue is known. */
+function redriveOf(vhost: string, { id, status, queue: own }: Step): string | undefined {
+  const queue = status?.state === 'on_hold' ? own : status?.exchange === '' ? status.routingKey : undefined;
   if (queue === undefined || status?.state === 'cancelled') return undefined;
   const where = shellQuote(`${JOB_ID}=${id}`);
   const hasExpired = status?.state === 'expired' || status?.reason === TASK_EXPIRED;

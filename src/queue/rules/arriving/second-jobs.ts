@@ -18,7 +18,7 @@ function isSecondJob(state: ShardState, queue: QueueState): boolean {
   const { origin, stage, again, isMoved } = state.arriving;
   if (again !== undefined || stage !== undefined || origin.sharesId || isKeyed(state, queue)) return false;
   const job = earlierJob(state, queue);
-  if (job?.state === 'waiting' || job?.state === 'delayed') return true;
+  if (job?.state === 'waiting' || job?.state === 'delayed' || job?.state === 'on_hold') return true;
   if (origin.isDeadLetter || origin.isStep || origin.mayBeRetry || job?.isCancelled) return false;
   const isBrought = isMoved || origin.isShovelled === true;
   if (isShovelledAway(state, queue, job)) return !isBrought;

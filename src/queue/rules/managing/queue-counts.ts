@@ -18,6 +18,8 @@ export interface QueueCounts extends MessageCounts {
   readonly withoutRelease: number;
   /** The number of delayed messages that wait for a retry. */
   readonly retrying: number;
+  /** The number of delayed messages that are on hold. */
+  readonly onHold: number;
   /** Groups that have messages. Undefined: the queue has no groups. */
   readonly groups: number | undefined;
   /** Including leases. */
@@ -59,6 +61,7 @@ export const UNUSED: QueueCounts = {
   unacked: 0,
   resting: 0,
   retrying: 0,
+  onHold: 0,
   consumers: 0,
   bytes: 0,
   unackedBytes: 0,
@@ -89,11 +92,12 @@ export function queueCounts(queue: QueueState, nowMs: number): QueueCounts {
     unacked: messages.unacked,
     resting: messages.delayed,
     retrying: messages.retrying,
+    onHold: messages.onHold,
     consumers: consumerCount + queue.leaseCount,
     bytes: messages.readyBytes + messages.unackedBytes + messages.delayedBytes,
     unackedBytes: messages.unackedBytes,
     restingBytes: messages.delayedBytes,
-    restsUntilMs: messages.delayed === 0 ? undefined : messages.firstDueMs,
+    restsUntilMs: messages.delayed === messages.onHold ? undefined : messages.firstDueMs,
     pausedSinceMs: pausedMs,
     rateLimit: config.rate?.perSecond,
     rateHoldsUntilMs: pace === undefined || pace.heldUntilMs === NEVER ? undefined : pace.heldUntilMs,

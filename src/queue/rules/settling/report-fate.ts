@@ -41,7 +41,8 @@ export function trackFate(state: ShardState, fate: Fate): void {
   if (retried !== undefined) trackFailedAttempt(state, queue, chunk, i, failure!, retried);
   if (kind === 'cancelled' || kind === 'replaced')
     trackDeparture(state, consumer, chunk, i, kind, keepsReason ? failure?.reason : undefined);
-  else if (kind === 'requeued' && failure !== undefined) trackFailedAttempt(state, queue, chunk, i, failure);
+  else if ((kind === 'requeued' || kind === 'on-hold') && failure !== undefined)
+    trackFailedAttempt(state, queue, chunk, i, failure);
   else if (kind === 'acknowledged' && failure !== undefined) trackEnd(state, queue, chunk, i, 'rejected', failure);
   else if (kind === 'acknowledged') trackDeparture(state, consumer, chunk, i, countsAs, explanation);
 }

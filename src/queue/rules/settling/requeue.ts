@@ -1,12 +1,13 @@
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
+import type { FailedAttempt } from '../../../message/failure-reason.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { DELIVERY_COUNT_MAX } from '../../commands/limits.ts';
-import { NEVER } from '../../commands/shard-time.ts';
+import { NEVER, ON_HOLD_MS } from '../../commands/shard-time.ts';
 import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { failureRulesOf } from '../failing/failure-rules.ts';
-import { storeFailure } from '../failing/failures.ts';
+import { failureOfDeadLetter, storeFailure } from '../failing/failures.ts';
 import { countCrash } from '../failing/isolation.ts';
 import { countsAsAttempt, pauseMsOf } from '../failing/retry-pause.ts';
 import { dropPurged } from '../leaving/drop-reference.ts';
@@ -17,25 +18,32 @@ import { delay, markSuspect } from '../waiting/delayed-messages.ts';
 import { reserve, stampReadySince, turnMs, waitBehindGroup } from '../waiting/waiting.ts';
 import type { Fate } from './fate.ts';
 
-/** Returns the message to its place, or delays it first. It carries `redelivered` from now on if a client may have seen it. */
+/**
+ * Returns the message to its place, or delays it first. It carries `redelivered` from now on if a client may have seen it.
+ *
+ * A job on hold is delayed until `ON_HOLD_MS`. So it holds up its group and its barrier as a job does that waits for a retry, keeps its id
+ * and its key, counts towards the length limit, and is no probe. Only `retryNow` makes it due.
+ */
 export function requeue(state: ShardState, fate: Fate, askedMs: number): void {
-  const { consumer, chunk, i, countsAs, failure } = fate;
+  const { consumer, chunk, i, countsAs } = fate;
   const queue = consumer.queue!;
+  const failure = fate.kind === 'on-hold' ? lastFailureOf(state, fate) : fate.failure;
   const { messages } = queue;
   const position = chunk.positionAt(i);
   dropPurged(state, queue, chunk);
   state.tracker.touch(chunk);
   const storage = chunk.storage!;
   storage.endProgress(i);
+  const isOnHold = fate.kind === 'on-hold' || storage.delayedAgainUntilMs(i) === ON_HOLD_MS;
   const delayMs = delayLeftMs(state, storage, i);
   const pauseMs = Math.max(countsAs === Settlement.unseen ? 0 : countAttempt(state, fate, askedMs), delayMs);
   if (failure !== undefined) storeFailure(state, queue, chunk, i, failure);
   if (storage.tracked !== undefined) forgetResult(state, queue, storage.idOf(i, 'tracked'));
   const timeMs = storage.times?.[i] ?? NEVER;
   // An expired message is not delayed.
-  if ((pauseMs > 0 || storage.isDeferred(i)) && timeMs > state.timeMs) {
+  if ((isOnHold || pauseMs > 0 || storage.isDeferred(i)) && timeMs > state.timeMs) {
     reached('shard.returned-message-rests');
-    delay(state, queue, position, state.timeMs + pauseMs);
+    delay(state, queue, position, isOnHold ? ON_HOLD_MS : state.timeMs + pauseMs);
     return;
   }
   if (storage.isSuspect(i) && timeMs > state.timeMs && failureRulesOf(state).mayIsolate(state, queue, chunk, i, true)) {
@@ -56,6 +64,13 @@ export function requeue(state: ShardState, fate: Fate, askedMs: number): void {
   state.counters.ready++;
   state.pending.touch(queue);
   reserve(state, queue, chunk, i);
+}
+
+/** A job on hold has the reason that its dead letter would have. */
+function lastFailureOf(state: ShardState, { consumer, chunk, i, countsAs, failure }: Fate): FailedAttempt {
+  reached('shard.job-on-hold');
+  const { worker = consumer.worker, reason } = failureOfDeadLetter(state, consumer.queue!, chunk, i, failure) ?? {};
+  return { worker, reason: reason || (countsAs === Settlement.discard ? 'rejected' : 'delivery_limit') };
 }
 
 /** The time for which a message that an operator has taken is still delayed. */

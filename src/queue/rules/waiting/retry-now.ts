@@ -10,6 +10,8 @@ import { scheduleDeadline } from '../next-deadline.ts';
  * any other whose delay is over. So message groups, a pause, a rate limit and a circuit breaker still apply, and a suspected poison message
  * stays suspected.
  *
+ * A job on hold gets all its attempts back, as a dead letter does in a redrive.
+ *
  * A message that has failed again since the operator chose it has a different number of failures, and keeps its new delay.
  */
 export function retryNow(state: ShardState, queue: QueueState, { retries }: CommandOf<'retry-now'>): Outcome {
@@ -21,12 +23,14 @@ export function retryNow(state: ShardState, queue: QueueState, { retries }: Comm
     const [storage, slot] = [chunk.storage!, chunk.slotOf(position)];
     // There are two kinds of retry: a message that has failed in this queue, and a new message that a worker has published as a retry. The
     // second kind has 0 failures.
+    const isOnHold = storage.isOnHold(slot);
     const isRetry = failures > 0 ? !storage.isDeferred(slot) : storage.isRetry(slot);
-    const isMeant = isRetry && storage.failuresAt(slot, 1) === failures;
+    const isMeant = (isOnHold || isRetry) && storage.failuresAt(slot, 1) === failures;
     if (!isMeant || storage.dueMs(slot) <= state.timeMs) continue;
     reached('shard.retry-runs-now');
     state.tracker.touch(chunk);
     messages.leaveAside(chunk, slot);
+    if (isOnHold) storage.forgetAttempts(slot);
     messages.setAside(chunk, slot, state.timeMs);
     state.hash.mixWide(position);
     ended++;

@@ -11,7 +11,7 @@ import { declareQueueIn, emptyTopology, int, table, text } from '../../../harnes
 const SCOPES: Readonly<Record<Scope, RegExp>> = {
   message:
     /^x-(cache|consumer-t|dead-letter|deduplication|delayed|deliver|max-(delivery|length)|message|overflow|parts|queue-type)/,
-  group: /^x-group-/,
+  group: /^x-(group-|on-failure)/,
   order: /^x-max-priority$/,
   pace: /^x-(rate-|circuit-breaker|release-start)/,
   queue: /^x-(expires|single-active|history-|track)/,

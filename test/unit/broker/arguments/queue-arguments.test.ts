@@ -49,7 +49,8 @@ const OF_KINDS = QUEUE_ARGUMENTS.filter(({ name }) => name !== 'x-queue-type');
 
 /** Arguments that go with some others only. */
 function companionsOf(kind: keyof typeof COMPANIONS, name: string): FieldTable {
-  if (kind === 'queues' && /^x-group-(?!header)/.test(name)) return table({ 'x-group-header': text('account') });
+  if (kind === 'queues' && /^x-(group-(?!header)|on-failure)/.test(name))
+    return table({ 'x-group-header': text('account') });
   if (kind === 'queues' && name === 'x-deduplication-keep')
     return table({ 'x-message-deduplication': { type: 'boolean', value: true } });
   return kind === 'queues' && name === 'x-parts' ? new Map() : COMPANIONS[kind];

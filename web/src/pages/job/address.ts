@@ -7,5 +7,12 @@ import type { JobTab } from '../jobs/work-queue.ts';
 export const NO_ID = '-';
 
 /** The URL of a job's page. The query says where the job is now, so that the page can fetch the job there instead of searching. */
-export const jobAddress = ({ vhost, name }: NameInVhost, { job_id: id, position }: Message, tab: JobTab): string =>
-  href(['jobs', vhost, name, id ?? NO_ID], { at: position, in: tab === 'failed' || tab === 'done' ? tab : undefined });
+export const jobAddress = (
+  { vhost, name }: NameInVhost,
+  { job_id: id, position, on_hold: isOnHold }: Message,
+  tab: JobTab,
+): string =>
+  href(['jobs', vhost, name, id ?? NO_ID], {
+    at: position,
+    in: (tab === 'failed' && !isOnHold) || tab === 'done' ? tab : undefined,
+  });

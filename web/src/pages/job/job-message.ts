@@ -28,7 +28,7 @@ export interface JobMessage {
 
 /** Returns where to search for a job's message, in order: `failed` is the dead-letter queue, and `past` is the queue's history. */
 function stagesOf({ work, status }: SoughtJob): readonly Stage[] {
-  if (status !== undefined && isUnfinished(status.state)) return ['queue'];
+  if (status !== undefined && (isUnfinished(status.state) || status.cause === 'on_hold')) return ['queue'];
   const mayBeDead = work.dead_letter_queue !== undefined && (status === undefined || status.sent_to !== undefined);
   const stages = [mayBeDead && 'failed', !work.tracked && 'queue', work.has_history && 'past'] as const;
   return stages.filter(stage => stage !== false);

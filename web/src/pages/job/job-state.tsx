@@ -9,7 +9,7 @@ export function stateOf(status: JobState | undefined, message: FoundMessage | un
   if (status !== undefined)
     return status.state !== 'delayed' ? status.state : status.attempts > 0 ? 'retrying' : 'scheduled';
   if (message === undefined || message.in === 'past') return undefined;
-  if (message.in === 'failed') return 'failed';
+  if (message.in === 'failed' || message.on_hold) return 'failed';
   if (message.state !== 'resting') return message.state === 'unacked' ? 'running' : 'waiting';
   return message.redelivered || message.last_failure !== undefined || isRetry(message) ? 'retrying' : 'scheduled';
 }

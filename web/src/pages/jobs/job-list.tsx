@@ -15,7 +15,7 @@ import { SOUGHT_IN_JOBS, searchOf } from '../queue/search-fields.ts';
 import type { Wanted } from '../queue/wanted.ts';
 import { CancelDialog } from '../timeline/cancel-job.tsx';
 import { JobReasons } from './job-reasons.tsx';
-import { inTab, jobsIn } from './job-search.ts';
+import { inTab, isEmpty, jobsIn } from './job-search.ts';
 import { JobTable } from './job-table.tsx';
 import { holderOf, type JobTab, useOperations } from './work-queue.ts';
 
@@ -41,6 +41,24 @@ interface ListProps {
   readonly work: WorkQueue;
   readonly tab: JobTab;
   readonly onChanged: () => void;
+}
+
+function OnHoldNote({
+  work: { vhost, failed = 0, on_hold: onHold, dead_letter_queue: letters },
+}: {
+  readonly work: WorkQueue;
+}) {
+  if (!onHold) return null;
+  return (
+    <p class="note">
+      These jobs are on hold: their groups wait until you send them back or delete them.{' '}
+      {failed > onHold && letters !== undefined && (
+        <a href={href(['queues', vhost, letters], { tab: 'messages' })}>
+          {plural(failed - onHold, 'other failed job')} in {letters}
+        </a>
+      )}
+    </p>
+  );
 }
 
 /** The list of a queue's jobs in one state (`tab`), with a search form and buttons for bulk operations. */
@@ -96,7 +114,7 @@ export function JobList({ work, tab, onChanged }: ListProps) {
   const matching = { search: narrowed(searchOf(draft.typed)), found };
   const Dialog = opened && TASK_DIALOGS[opened.kind];
   const total = tab === 'done' || isSearch ? undefined : work[tab];
-  if (tab === 'failed' && work.dead_letter_queue === undefined) {
+  if (tab === 'failed' && isEmpty(work, tab)) {
     return (
       <p class="empty">
         This queue has no dead-letter queue, so it keeps no failed jobs. A <a href={href(['policies'])}>policy</a> can
@@ -106,6 +124,7 @@ export function JobList({ work, tab, onChanged }: ListProps) {
   }
   return (
     <>
+      {tab === 'failed' && <OnHoldNote work={work} />}
       {(tab === 'failed' || tab === 'retrying') && Boolean(work[tab]) && failure === undefined && (
         <JobReasons key={turn} work={work} tab={tab} offered={operations} onDone={done} />
       )}

@@ -21,7 +21,8 @@ interface ReasonsProps {
 export function JobReasons({ work, tab, offered, onDone }: ReasonsProps) {
   const [areAllShown, setAll] = useState(false);
   const holder = holderOf(work, tab);
-  const jobs = work[tab] ?? 0;
+  const isOnHold = tab === 'failed' && Boolean(work.on_hold);
+  const jobs = (isOnHold ? work.on_hold : work[tab]) ?? 0;
   const { groups: all = [], looked, isLooking } = useReasons({ ...holder, messages: jobs }, tab === 'retrying');
   const isOwn = (failedIn: string): boolean => !work.shares_dead_letter_queue || failedIn === work.name;
   const groups = all.filter(({ retried, failed_in: failedIn }) => retried === (tab === 'retrying') && isOwn(failedIn));

@@ -7,14 +7,15 @@ import { holderOf, type JobTab } from './work-queue.ts';
 
 /** Returns `search` with the filter added that selects only the jobs of `tab`. */
 export function inTab(work: WorkQueue, tab: JobTab, search: Search | undefined): Search {
-  if (tab === 'failed') return { ...search, ...(work.shares_dead_letter_queue && { failed_in: work.name }) };
+  if (tab === 'failed' && !work.on_hold)
+    return { ...search, ...(work.shares_dead_letter_queue && { failed_in: work.name }) };
   return { ...search, ...(tab !== 'done' && { job_state: tab }) };
 }
 
 /** Whether a tab is known to have no jobs from the queue's counts and settings alone, so that no search request is needed. */
 export function isEmpty(work: WorkQueue, tab: JobTab): boolean {
   if (tab === 'done') return false;
-  if (tab === 'failed') return work.dead_letter_queue === undefined;
+  if (tab === 'failed') return work.dead_letter_queue === undefined && !work.on_hold;
   // The tab "Retrying" also needs `scheduled` to be 0, because the broker counts some retries that workers publish as scheduled jobs.
   return tab === 'retrying' ? work.retrying === 0 && work.scheduled === 0 : work[tab] === 0;
 }

@@ -149,7 +149,7 @@ function Time({ of: message, tab }: { readonly of: Message; readonly tab: JobTab
         </>
       );
     case 'failed':
-      return time(died?.at, span => `${span} ago`);
+      return time(message.on_hold ? message.last_failure?.at : died?.at, span => `${span} ago`);
     case 'done':
       return time(job?.at, span => `${span} ago`);
     default:

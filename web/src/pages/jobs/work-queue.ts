@@ -15,10 +15,13 @@ export const useWorkQueue = (vhost: string, name: string): Polled<WorkQueueDetai
 
 export const tabOf = ({ vhost, name }: NameInVhost, tab: JobTab): string => href(['jobs', vhost, name], { tab });
 
-/** Returns the queue that stores the jobs of a tab: the dead-letter queue for "Failed", and otherwise the queue itself. */
-export const holderOf = ({ vhost, name, dead_letter_queue: letters = name }: WorkQueue, tab: JobTab): NameInVhost => ({
+/** Returns the queue that stores the jobs of a tab: the queue itself, or for "Failed" its dead-letter queue, unless jobs are on hold. */
+export const holderOf = (
+  { vhost, name, dead_letter_queue: letters = name, on_hold: onHold }: WorkQueue,
+  tab: JobTab,
+): NameInVhost => ({
   vhost,
-  name: tab === 'failed' ? letters : name,
+  name: tab === 'failed' && !onHold ? letters : name,
 });
 
 const OPERATIONS: Readonly<Record<JobTab, readonly TaskKind[]>> = {

@@ -21,6 +21,7 @@ const COLUMNS: readonly Column<GroupRow>[] = [
 function First({ of: row }: { readonly of: GroupRow }) {
   const { first, held_ms: heldMs = 0, waits_ms: waitsMs = 0, connection_name: connection } = row;
   if (first === 'ready') return <>ready</>;
+  if (first === 'failed') return <>failed, and on hold</>;
   if (first === 'resting') return <>delayed for another {duration(waitsMs)}</>;
   if (first === 'paced') return <>rate-limited for another {duration(waitsMs)}</>;
   const holder = row.client_name || row.consumer_tag || connection || 'the cluster';

@@ -91,7 +91,8 @@ export function MessageRow({ place, message, isKept = false, mayEdit, onGone, ch
               {wasRetried(job) && ', retried'}
             </Mark>
           )}
-          {state === 'resting' && <Mark>due in {roughly(message.rests_until! - now())}</Mark>}
+          {message.on_hold && <Mark kind="warning">on hold</Mark>}
+          {message.rests_until !== undefined && <Mark>due in {roughly(message.rests_until - now())}</Mark>}
           {message.due_at !== undefined && <Mark>due in {roughly(message.due_at - now())}</Mark>}
           {state === 'unacked' && <Mark>{id === undefined ? 'unacked' : 'running'}</Mark>}
           {message.progress_at !== undefined && <Mark>{progressText(message)}</Mark>}

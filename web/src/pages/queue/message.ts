@@ -48,6 +48,7 @@ export const REASONS: Readonly<Record<string, string>> = {
   expired: 'expired',
   maxlen: 'the queue was full',
   delivery_limit: 'delivery limit exceeded',
+  on_hold: 'on hold, so its group waits',
 };
 /** Matches the headers about dead-lettering, failures and redrives. The list of headers omits them, because they are shown elsewhere. */
 export const MADE_BY_DEATHS = /^x-(death$|(first|last)-death-|failure-(reason|worker|trace)$|sent-back$)/;
@@ -145,6 +146,7 @@ function inQueue(message: Partial<Message>): string[] {
     last && `Failed ${often ? `${often} ` : ''}on ${dateTime(last.at)}${at(last.worker)}${said(last.reason)}`;
   const isSavedLast = savedAt !== undefined && last !== undefined && savedAt > last.at;
   return [
+    message.on_hold && 'On hold until it is retried or deleted',
     restsUntil && `Delayed until ${dateTime(restsUntil)}`,
     ...(isSavedLast ? [saved, failed] : [failed, saved]),
   ].filter(event => typeof event === 'string');
