@@ -14,12 +14,13 @@ import { startRedis } from './peers/redis-peer.ts';
  *   npm run bench -- jobs [--peers one,bullmq,three,postgresql,celery,rabbitmq --habits 'call:1 call:100' --seconds 4 --rounds 2 --turns 1]
  *
  * `one` and `three` are numbers of nodes. `one-before`, `three-before` and `celery-before` use the built checkout in `--before`.
+ * `--habits 'parts:100000 singles:100000'` compares one large batch with as many single jobs, in time and in memory.
  * `--celery-habits 'delay and get,chord of 5'` measures only these calls of Celery.
  * `bullmq` uses Debian's Redis, which syncs each write; `postgresql` is BullMQ on Debian's PostgreSQL with two standbys.
  * `--python` must have Celery 5.7, and redis.
  */
 const HABITS =
-  'add:1 add:100 work:1 work:100 call:1 void:1 slow:1 call:100 void:100 paced:500 status:1 status:100 busy:1000 waiting:5000';
+  'add:1 add:100 work:1 work:100 call:1 void:1 slow:1 call:100 void:100 paced:500 status:1 status:100 busy:1000 batch:1000 waiting:5000';
 const { values } = parseArgs({
   options: {
     peers: { type: 'string', default: 'one,bullmq,three,postgresql,celery,rabbitmq' },

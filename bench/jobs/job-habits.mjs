@@ -4,10 +4,19 @@ import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+setFlagsFromString('--expose-gc');
+const gc = runInNewContext('gc');
 
 const [from, kind, address, pids] = process.argv.slice(2);
 const { ROUNDS, SECS, HABITS } = process.env;
 const data = { order: 4711, text: 'x'.repeat(200) };
+const FINAL = 'final';
+function* copies(count) {
+  for (let i = 0; i < count; i++) yield data;
+}
 /** The CPU time of the servers and of their children, running or ended. */
 function serverUs() {
   const servers = pids.split(',');
@@ -37,14 +46,23 @@ let repeatedWaits = 0;
 const DRIVERS = {
   async warren() {
     const warren = await (await import(`${from}/dist/client/client.js`)).connect(address);
-    return async name => {
-      const jobs = await warren.jobs(name, { attempts: 5 });
+    return async (name, habit) => {
+      const hasBatches = ['batch', 'parts'].includes(habit);
+      const jobs = await warren.jobs(name, { attempts: 5, ...(hasBatches && { batches: true }) });
+      const parents = hasBatches ? await warren.jobs(`${name}-parents`) : undefined;
+      const parent = parents?.work((count, job) => job.batch(jobs, copies(count), { name: FINAL }));
       return {
+        addAll: count => jobs.publishAll(copies(count)),
+        addBatch: count => parents.publish(count),
+        results: job => Array.fromAsync(job.partResults()),
         add: delayMs => jobs.publish(data, { id: randomUUID(), delayMs }),
         result: job => job.result(),
         status: job => job.status(),
         work: (run, concurrency) => jobs.work(run, { concurrency }),
-        remove: () => jobs.queue.delete(),
+        async remove() {
+          await parent?.stop();
+          await Promise.all([jobs.queue.delete(), parents?.queue.delete()]);
+        },
       };
     };
   },
@@ -60,7 +78,7 @@ const DRIVERS = {
     const open = await DRIVERS.bullmq(withBackend(createPostgresBackend), poolOf, 1_000);
     return async (...queue) => admin.query('VACUUM ANALYZE').then(() => open(...queue));
   },
-  async bullmq({ Queue, QueueEvents, Worker } = createRequire(`${from}/`)('bullmq'), poolOf, waitMs) {
+  async bullmq({ FlowProducer, Queue, QueueEvents, Worker } = createRequire(`${from}/`)('bullmq'), poolOf, waitMs) {
     const [host, port] = address.split(':');
     return async (name, habit, lanes) => {
       const connection = poolOf?.(lanes) ?? { host, port: Number(port), maxRetriesPerRequest: null };
@@ -70,15 +88,21 @@ const DRIVERS = {
         ? new QueueEvents(name, { connection })
         : undefined;
       await events?.waitUntilReady();
+      const flows = habit === 'batch' ? new FlowProducer({ connection }) : undefined;
+      const own = { queueName: name, data, opts: { attempts: 5, removeOnComplete: 100_000 } };
       return {
+        addBatch: count =>
+          flows.add({ ...own, name: FINAL, children: Array.from(copies(count), () => ({ ...own, name: 'part' })) }),
+        results: async job => Object.values(await job.getChildrenValues()),
         add: delay => queue.add('job', data, { jobId: randomUUID(), delay }),
         result: job => finished(job, events, habit === 'waiting' ? undefined : waitMs),
         status: job => job.getState(),
         work(run, concurrency) {
-          const worker = new Worker(name, async job => run(job.data), { connection, concurrency });
+          const worker = new Worker(name, async job => run(job.data, job), { connection, concurrency });
           return { stop: () => worker.close() };
         },
-        remove: () => queue.obliterate({ force: true }).then(() => Promise.all([queue.close(), events?.close()])),
+        remove: () =>
+          queue.obliterate({ force: true }).then(() => Promise.all([queue.close(), events?.close(), flows?.close()])),
       };
     };
   },
@@ -113,7 +137,48 @@ async function addAtRate(jobs, rate) {
     while (added.length < ((performance.now() - began) * rate) / 1000) added.push(jobs.add());
   return { count: (await Promise.all(added)).length };
 }
+/** Runs this many jobs once, from their publish to the last end. `add` publishes them. Also tells by how much the live heap grows. */
+async function bulk(jobs, count, add, isLast) {
+  const { promise: ended, resolve: end } = Promise.withResolvers();
+  let done = 0;
+  const worker = jobs.work((_, job) => (isLast(job, ++done) ? end() : { order: data.order }), 100);
+  const live = () => {
+    gc();
+    return process.memoryUsage().heapUsed;
+  };
+  const before = live();
+  let most = before;
+  const sampling = setInterval(() => {
+    most = Math.max(most, live());
+  }, 1000);
+  const line = await measured(async () => {
+    await Promise.all([add(count), ended]);
+    return { count };
+  });
+  clearInterval(sampling);
+  return worker.stop().then(() => `${line} heap +${((most - before) / 2 ** 20).toFixed(1)} MiB`);
+}
 const RUNS = {
+  /** One batch after the other, each with this many parts, until its final job has read all results. The rate is that of the parts. */
+  async batch(jobs, count) {
+    let final;
+    const worker = jobs.work(
+      async (_, job) => (job.name === FINAL ? final.resolve(await jobs.results(job)) : { order: data.order }),
+      100,
+    );
+    const line = await measured(async () => {
+      const batches = await repeat(1, async () => {
+        final = Promise.withResolvers();
+        await jobs.addBatch(count);
+        if ((await final.promise).length !== count) throw new Error('results are missing');
+      });
+      return { ...batches, count: batches.count * count };
+    });
+    return worker.stop().then(() => line);
+  },
+  /** Only Warren: one batch with this many parts, and as many single jobs. The heap is that of the parent and the worker together. */
+  parts: (jobs, count) => bulk(jobs, count, jobs.addBatch, job => job.name === FINAL),
+  singles: (jobs, count) => bulk(jobs, count, jobs.addAll, (_, done) => done === count),
   add: (jobs, lanes) => measured(() => repeat(lanes, jobs.add)),
   async work(jobs, lanes) {
     const count = SECS * (lanes === 1 ? 1000 : 5000);
@@ -173,11 +238,15 @@ const RUNS = {
   },
 };
 
+/** The drivers of the habits that not all have. */
+const OWN_DRIVERS = { batch: ['warren', 'bullmq'], parts: ['warren'], singles: ['warren'] };
+
 const open = await DRIVERS[kind]();
 for (let round = 1; round <= ROUNDS; round++) {
   for (const [habit, lanes] of HABITS.split(' ').map(word => word.split(':'))) {
     // The waits of this habit outlast it, and would disturb the next round.
     if (habit === 'waiting' && round < ROUNDS) continue;
+    if (!(OWN_DRIVERS[habit] ?? [kind]).includes(kind)) continue;
     const jobs = await open(`habit-${randomUUID()}`, habit, Number(lanes));
     repeatedWaits = 0;
     const line = await RUNS[habit](jobs, Number(lanes));
