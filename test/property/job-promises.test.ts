@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { seeds, shareOf } from '../harness/runs.ts';
+import { runBatches, UPHEAVALS } from '../simulation/jobs/batch-run.ts';
 import { SCENARIOS } from '../simulation/jobs/failure-scenarios.ts';
 import { runKeyedJobs } from '../simulation/jobs/keyed-run.ts';
 import { playScenario } from '../simulation/jobs/play-scenario.ts';
@@ -30,6 +31,15 @@ it.each(seeds(1).flatMap(seed => [false, true].map(isUpgraded => ({ seed, isUpgr
     const { violation, ownIds, sharedIds, runs, replayed, results } = await runKeyedJobs(seed, 200, isUpgraded);
     expect([violation, sharedIds > 0]).toEqual([undefined, isUpgraded]);
     expect(Math.min(runs, replayed, isUpgraded ? 1 : Math.min(ownIds, results))).toBeGreaterThan(0);
+  },
+);
+
+it.each(seeds(1).flatMap(seed => UPHEAVALS.map(upheaval => ({ seed, upheaval }))))(
+  'those about batches and jobs on hold are kept beside crashes, cancels, redrives and failovers: %j',
+  async ({ seed, upheaval }) => {
+    const { violation, finals, onHold } = await runBatches(seed, 30, upheaval);
+    expect(violation).toBeUndefined();
+    expect(Math.min(finals, onHold)).toBeGreaterThan(0);
   },
 );
 

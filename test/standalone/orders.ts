@@ -6,6 +6,7 @@ import { provideRedis } from '../clients/programs.ts';
 import { type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { Bank } from '../harness/orders/bank.ts';
+import { playBatchOrders } from '../harness/orders/batch-shop.ts';
 import { Course, PROMISES, type World } from '../harness/orders/course.ts';
 import { playKeyedOrders } from '../harness/orders/keyed-shop.ts';
 import { shutDownBesideLongTask } from '../harness/orders/long-shutdown.ts';
@@ -21,6 +22,7 @@ import { delay } from '../harness/waiting.ts';
  *   npm run long -- orders [--install] [--seed 1] [--orders 2000] [--setup celery,redis] [--event PATTERN] [--calm] [--python PATH]
  *
  * The setup `keys` plays ten jobs with keys for each order instead (`keyed-orders.ts`), always with this checkout's client.
+ * The setup `batches` plays a batch or a row of bookings for every fourth order (`batch-orders.ts`), likewise.
  * The seed determines the orders, but not their timing. `--calm`: without deploys and kills. `--python`: one with another Celery.
  * `BROKER_PROGRAM` names `bin/warren.js` of
  * another checkout, whose clients are used, too.
@@ -94,6 +96,7 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
   const python = values.python ?? providePython();
   const count = Math.ceil(Number(values.orders) / Math.max(1, setups.length));
   let keyed: Criterion[] = [];
+  let batches: Criterion[] = [];
   const bank = new Bank();
   const port = await bank.open();
   const broken: string[] = [];
@@ -138,6 +141,13 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
         10 * Number(values.orders),
         values.calm,
       );
+    if (isChosen('batches'))
+      batches = await playBatchOrders(
+        cluster,
+        new SeededRandom(Number(values.seed)),
+        Math.ceil(Number(values.orders) / 4) + 1,
+        values.calm,
+      );
     const { causes, unexplained } = bank.runs.judge();
     progress(`second runs: ${JSON.stringify(causes)}`);
     for (const text of unexplained) report('twice', text);
@@ -146,5 +156,11 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
     await cluster.stop();
   }
   const promises = Object.entries(PROMISES).map(([key, name]) => none(name, broken.filter(one => one === key).length));
-  return [note('orders', count * setups.length), note('jobs that ran', bank.runs.jobs), ...promises, ...keyed];
+  return [
+    note('orders', count * setups.length),
+    note('jobs that ran', bank.runs.jobs),
+    ...promises,
+    ...keyed,
+    ...batches,
+  ];
 });
