@@ -29,3 +29,12 @@ export function keyOf(messageId: string | undefined, header: (name: string) => u
   const isFixedRun = run !== undefined && run !== messageId && header(ID_HEADER) === messageId;
   return isFixedRun && header(SCHEDULE_HEADER) !== undefined ? messageId : undefined;
 }
+
+const REPLACED_BY = 'replaced by job ';
+
+/** The reason in the state of a job that has given way to a newer one with its key. */
+export const replacedBy = (jobId: string): string => REPLACED_BY + jobId;
+
+/** The id of the newer job in such a reason. */
+export const successorIn = (reason: string | undefined): string | undefined =>
+  reason?.startsWith(REPLACED_BY) ? reason.slice(REPLACED_BY.length) : undefined;

@@ -66,6 +66,8 @@ export interface JobFields {
   readonly replayOf?: JobAlias | undefined;
   /** Set if the message is a duplicate exactly while a job with its key is in the queue. The window of ids does not apply to it. */
   readonly isKeyed?: boolean | undefined;
+  /** Set if the message replaces or follows the job with its key, and so is no duplicate. Since version 78. */
+  readonly keepsLast?: boolean | undefined;
   /** Set for a retry that a worker has published with a delay, as opposed to a job that was published for later. */
   readonly isDelayedRetry?: boolean | undefined;
 }

@@ -28,9 +28,13 @@ it.each([1028, 139378560, 146200640])(
 it.each(seeds(1).flatMap(seed => [false, true].map(isUpgraded => ({ seed, isUpgraded }))))(
   'those about keys and ids hold beside schedules, replays, redrives and failovers: %j',
   async ({ seed, isUpgraded }) => {
-    const { violation, ownIds, sharedIds, runs, replayed, results } = await runKeyedJobs(seed, 200, isUpgraded);
+    const { violation, ownIds, sharedIds, runs, replayed, results, backoffs } = await runKeyedJobs(
+      seed,
+      200,
+      isUpgraded,
+    );
     expect([violation, sharedIds > 0]).toEqual([undefined, isUpgraded]);
-    expect(Math.min(runs, replayed, isUpgraded ? 1 : Math.min(ownIds, results))).toBeGreaterThan(0);
+    expect(Math.min(runs, replayed, backoffs, isUpgraded ? 1 : Math.min(ownIds, results))).toBeGreaterThan(0);
   },
 );
 

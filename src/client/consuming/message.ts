@@ -96,6 +96,11 @@ export class Message {
     return message.#settle(settled);
   }
 
+  /** Internal to the client: like `retry`, and the whole queue waits for `afterMs`. */
+  static retryAndPause(message: Message, { afterMs, counts, reason }: Required<RetryOptions>): boolean {
+    return message.#settle({ ...message.#retried(afterMs, counts, reason), pausesQueue: true });
+  }
+
   /** Internal to the client: returns the state of the delivery to a worker. */
   static hold(message: Message): Hold {
     return message.#hold;
@@ -147,20 +152,23 @@ export class Message {
   retry(options?: RetryOptions): boolean {
     const { afterMs = 0, counts = true, reason } = checked<RetryOptions>('retry', options, RETRY, this.#warn);
     this.#checkInQueue('retry');
-    if (!counts) return this.#settle({ how: 'release', pauseMs: afterMs, reason: reasonOf(reason) });
-    return this.#fail('retry', afterMs, reason);
+    return this.#settle(this.#retried(afterMs, counts, reason));
   }
 
   /** Rejects the message without requeueing it. It goes to the queue's dead-letter exchange, or is deleted if there is none. */
   reject(options?: Failure): boolean {
     const { reason } = checked<Failure>('reject', options, REJECT, this.#warn);
     this.#checkInQueue('reject');
-    return this.#fail('reject', 0, reason);
+    return this.#settle(this.#failed('reject', 0, reason));
   }
 
-  #fail(how: 'retry' | 'reject', pauseMs: number, reason: unknown): boolean {
+  #retried(pauseMs: number, counts: boolean, reason: unknown): Settled {
+    return counts ? this.#failed('retry', pauseMs, reason) : { how: 'release', pauseMs, reason: reasonOf(reason) };
+  }
+
+  #failed(how: 'retry' | 'reject', pauseMs: number, reason: unknown): Settled {
     const stackTrace = this.#sendsStacks ? stacksOf(reason) : undefined;
-    return this.#settle({ how, pauseMs, reason: reasonOf(reason), stackTrace });
+    return { how, pauseMs, reason: reasonOf(reason), stackTrace };
   }
 
   #settle(settled: Settled): boolean {

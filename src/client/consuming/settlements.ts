@@ -6,6 +6,8 @@ export interface Settled {
   readonly how: keyof typeof ACTIONS;
   /** The delay before the next delivery; 0: the queue's own delay. */
   readonly pauseMs: number;
+  /** Set if the whole queue waits for `pauseMs`. */
+  readonly pausesQueue?: boolean;
   /** The reason of the failure; may be empty. */
   readonly reason: string;
   readonly stackTrace?: string | undefined;
@@ -39,17 +41,19 @@ export class Settlements {
   take(): ConsumeSettle[] {
     const ranges = this.#ranges;
     this.#ranges = [];
-    return ranges.map(({ first, last, how, pauseMs, reason, stackTrace = '', safeDefaults = false, result }) =>
-      create(ConsumeSettleSchema, {
-        first: BigInt(first),
-        last: BigInt(last),
-        ...ACTIONS[how],
-        pauseMs: BigInt(pauseMs),
-        reason,
-        stackTrace,
-        safeDefaults,
-        ...(result && { result }),
-      }),
+    return ranges.map(
+      ({ first, last, how, pauseMs, pausesQueue = false, reason, stackTrace = '', safeDefaults = false, result }) =>
+        create(ConsumeSettleSchema, {
+          first: BigInt(first),
+          last: BigInt(last),
+          ...ACTIONS[how],
+          pauseMs: BigInt(pauseMs),
+          pausesQueue,
+          reason,
+          stackTrace,
+          safeDefaults,
+          ...(result && { result }),
+        }),
     );
   }
 }
@@ -57,6 +61,7 @@ export class Settlements {
 const isSame = (one: Settled, other: Settled): boolean =>
   one.how === other.how &&
   one.pauseMs === other.pauseMs &&
+  one.pausesQueue === other.pausesQueue &&
   one.reason === other.reason &&
   one.safeDefaults === other.safeDefaults &&
   (one.stackTrace ?? other.stackTrace) === undefined &&

@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { JobAction, type JobResult, type JobState } from '../../gen/warren/v1/broker_pb.ts';
 import { printable } from '../../lib/printable.ts';
 import { tellsOfDroppedResult } from '../../message/dropped-result.ts';
+import { successorIn } from '../../message/job-key.ts';
 import { type Link, pathOf } from '../link/link.ts';
 import { WarrenError } from '../values/errors.ts';
 import { parseJson } from '../values/json.ts';
@@ -153,7 +154,7 @@ export async function* watchMessage(
   }
 }
 
-/** Waits until the message has ended. */
+/** Waits until the message has ended. A job that a newer one with its key has replaced has the result of that one. */
 export async function messageResult(
   questions: Asker,
   queue: string,
@@ -161,6 +162,8 @@ export async function messageResult(
   signal?: AbortSignal,
 ): Promise<unknown> {
   const answer = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
+  const successor = answer.state === 'replaced' ? successorIn(answer.reason) : undefined;
+  if (successor !== undefined) return messageResult(questions, queue, successor, signal);
   const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
   if (state === 'done' && result === undefined && tellsOfDroppedResult(reason))
     throw new WarrenError('NO_RESULT', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`);

@@ -5,8 +5,8 @@ import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts'
 import { PROGRESS } from '../job-state/progress.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import type { AsJson, AsSaved } from '../values/arriving-types.ts';
-import { checked } from '../values/checks.ts';
-import { markClass, messageOf } from '../values/errors.ts';
+import { type Checks, checked, flag } from '../values/checks.ts';
+import { invalid, markClass, messageOf } from '../values/errors.ts';
 import type { Value } from '../values/fields.ts';
 import { PermanentError } from '../values/permanent-error.ts';
 import { type FinalJob, type Parent, partResults, publishBatch } from './batch.ts';
@@ -75,6 +75,16 @@ export interface Job {
   partResults<Result = unknown>(): AsyncIterable<AsJson<Result>>;
 }
 
+interface RetryErrorOptions extends RetryOptions {
+  /**
+   * If true, the whole queue starts no job for `afterMs`, on any worker, as a provider's `Retry-After` asks. It needs `afterMs`. Default:
+   * false.
+   */
+  readonly pausesQueue?: boolean;
+}
+
+const RETRY_ERROR: Checks<RetryErrorOptions> = { ...RETRY, pausesQueue: flag };
+
 /** Throw this error from a handler to choose the delay before the next attempt: `new RetryError({ afterMs: 60_000 })`. */
 export class RetryError extends Error {
   override name = 'RetryError';
@@ -82,12 +92,21 @@ export class RetryError extends Error {
   readonly afterMs: number;
   /** Whether this attempt counts towards the job's maximum number of attempts. */
   readonly counts: boolean;
+  /** Whether the whole queue waits for `afterMs`. */
+  readonly pausesQueue: boolean;
 
-  constructor(options?: RetryOptions) {
-    const { afterMs = 0, counts = true, reason } = checked<RetryOptions>('RetryError', options, RETRY);
+  constructor(options?: RetryErrorOptions) {
+    const {
+      afterMs,
+      counts = true,
+      pausesQueue = false,
+      reason,
+    } = checked<RetryErrorOptions>('RetryError', options, RETRY_ERROR);
+    if (pausesQueue && afterMs === undefined) throw invalid("'pausesQueue' needs 'afterMs'");
     super(messageOf(reason ?? 'the handler has asked for a retry'), { cause: reason });
-    this.afterMs = afterMs;
+    this.afterMs = afterMs ?? 0;
     this.counts = counts;
+    this.pausesQueue = pausesQueue;
   }
 }
 markClass(RetryError, 'RetryError');

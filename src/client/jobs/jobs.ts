@@ -11,8 +11,17 @@ import type { Broker } from '../queues/broker.ts';
 import { publishAll } from '../queues/publish-all.ts';
 import { Queue, WAIT, type WaitOptions } from '../queues/queue.ts';
 import type { AsJson } from '../values/arriving-types.ts';
-import { type Checks, callback, checked, milliseconds, nonEmptyText, noOptions, shortText } from '../values/checks.ts';
-import { closed, invalid } from '../values/errors.ts';
+import {
+  type Checks,
+  callback,
+  checked,
+  flag,
+  milliseconds,
+  nonEmptyText,
+  noOptions,
+  shortText,
+} from '../values/checks.ts';
+import { closed, invalid, WarrenError } from '../values/errors.ts';
 import { JSON_TYPE, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import { inSpan } from '../values/tracing.ts';
 import { argumentReaders, type BatchProgress, batchProgress } from './batch.ts';
@@ -44,6 +53,11 @@ export interface JobOptions extends Pick<PublishOptions, 'headers' | 'signal'>, 
    * key is waiting, delayed or running. Each job gets an id of its own, and handlers find the key in `job.key`. A job cannot have both a `key` and an `id`.
    */
   readonly key?: string;
+  /**
+   * If true, a job with a `key` is never dropped. It replaces the waiting or delayed job with that key, or starts when the running one has
+   * ended, so the newest data always runs. The queue must not have a `groupHeader`. Default: false.
+   */
+  readonly keepLast?: boolean;
   /** The kind of job, which handlers find in `job.name`, and which operators see and search. */
   readonly name?: string;
   /** The delay in milliseconds until the job can run, at most a year. A negative value counts as 0. Default: no delay. */
@@ -95,6 +109,7 @@ const anyDelay = milliseconds(DELAY_MAX_MS, Number.MIN_SAFE_INTEGER);
 export const JOB: Checks<JobOptions> = {
   id: nonEmptyText,
   key: nonEmptyText,
+  keepLast: flag,
   name: shortText,
   delayMs: (name, value) => Math.max(0, anyDelay(name, value)),
   group,
@@ -248,9 +263,12 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   }
 
   async #send(body: string, given: JobOptions): Promise<JobHandle<Result>> {
-    const { key, id = key ?? randomUUID(), name: type, delayMs, group, priority, signal } = given;
+    const { key, keepLast, id = key ?? randomUUID(), name: type, delayMs, group, priority, signal } = given;
     const isKeyed = key !== undefined;
     if (isKeyed && given.id !== undefined) throw invalid('a job has either an id or a key');
+    if (keepLast && !isKeyed) throw invalid("'keepLast' needs a 'key'");
+    if (keepLast && this.#arguments['x-group-header'] !== undefined)
+      throw invalid("'keepLast' needs a queue without 'groupHeader'");
     const headers = this.#headersOf(given);
     const { name } = this.queue;
     let isDuplicate = false;
@@ -263,7 +281,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     const timestamp = new Date();
     const all = { messageId: id, type, timestamp, headers, contentType: JSON_TYPE, delayMs, group, priority, signal };
     const isNamed = isKeyed || given.id !== undefined;
-    const idKind = isKeyed ? 'key' : isNamed ? undefined : 'generated';
+    const idKind = keepLast ? 'last' : isKeyed ? 'key' : isNamed ? undefined : 'generated';
     const send = (): Promise<void> =>
       this.#broker.publish('', name, body, all as PublishOptions, isNamed ? onConfirm : undefined, idKind);
     const { otel } = this.#broker;
@@ -274,6 +292,12 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
       const check = validated(this.#schema, parsedData(body));
       await this.#broker.beforeClose(this.#checked.publish({ check, group, signal, send: traced }));
     }
+    // Only a node of 1.1.0 drops such a job.
+    if (keepLast && isDuplicate)
+      throw new WarrenError(
+        'NOT_IMPLEMENTED',
+        "the job is not stored: its key is taken, and 'keepLast' needs a finished upgrade of the cluster to 2.0",
+      );
     return new JobHandle(this.#broker.link, this.#byIdOnly, jobId, isDuplicate);
   }
 

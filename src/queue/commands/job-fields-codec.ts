@@ -32,6 +32,7 @@ const ORIGIN_BITS = [
   'sharesId',
 ] as const satisfies (keyof JobOrigin)[];
 const KEYED = 1 << ORIGIN_BITS.length;
+const KEEPS_LAST = KEYED << 1;
 
 /** By their bits, so that reading one allocates nothing. */
 const ORIGINS: readonly JobOrigin[] = Array.from({ length: KEYED }, (_, bits) =>
@@ -43,8 +44,8 @@ const bitsOf = (origin: JobOrigin): number =>
 
 /** The entries of a message. Undefined: it has none. */
 export function jobEntriesOf(fields: JobFields): readonly PublishId[] | undefined {
-  const { ids, origin = PUBLISHED, stage, key, replayOf, isKeyed, isDelayedRetry } = fields;
-  const bits = bitsOf(origin) | (isKeyed ? KEYED : 0);
+  const { ids, origin = PUBLISHED, stage, key, replayOf, isKeyed, keepsLast, isDelayedRetry } = fields;
+  const bits = bitsOf(origin) | (isKeyed ? KEYED : 0) | (keepsLast ? KEEPS_LAST : 0);
   if (bits === 0 && (stage ?? key ?? replayOf) === undefined && !isDelayedRetry) return ids;
   const entries = [...(ids ?? [])];
   if (stage !== undefined)
@@ -80,6 +81,7 @@ export function readJobFields<Into extends Fields>(from: ByteReader, into: Into)
     else if (header === ORIGIN) {
       into.origin = ORIGINS[words[0] % KEYED]!;
       into.isKeyed = (words[0] & KEYED) !== 0;
+      if ((words[0] & KEEPS_LAST) !== 0) into.keepsLast = true;
     } else if (header === DELAYED_RETRY) into.isDelayedRetry = true;
     else if (isAlias(header, KEY)) into.key = { digest: words, jobId: header.slice(1) };
     else if (isAlias(header, REPLAY_OF)) into.replayOf = { digest: words, jobId: header.slice(1) };

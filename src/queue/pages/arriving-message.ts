@@ -38,6 +38,7 @@ export class ArrivingMessage {
   key: JobAlias | undefined = undefined;
   replayOf: JobAlias | undefined = undefined;
   isKeyed = false;
+  keepsLast = false;
   isDelayedRetry = false;
   /** The message was in a queue before, and is stored even if its ids are known. */
   isMoved = false;
@@ -80,7 +81,7 @@ export class ArrivingMessage {
     this.ids = ids;
     this.origin = PUBLISHED;
     this.stage = this.key = this.replayOf = undefined;
-    this.isKeyed = this.isDelayedRetry = false;
+    this.isKeyed = this.keepsLast = this.isDelayedRetry = false;
   }
 
   reset(): void {

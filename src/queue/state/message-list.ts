@@ -42,6 +42,8 @@ export class MessageList {
   expiries: TimeHeap | undefined = undefined;
   /** The latest expiry since the queue was last empty. New messages that expire earlier are listed in `expiries`. */
   latestExpiryMs = 0;
+  /** Whether a job has taken the position of another one, and one of them expires. Not stored: a restore orders the expiries anew. */
+  hasReplaced = false;
   /** Counts purges. A chunk of an older generation still contains purged references (R21). */
   generation = 0;
 
@@ -90,7 +92,7 @@ export class MessageList {
 
   /** Whether messages may be delivered before earlier ones. Then the next one in order is not always the next one to expire. */
   get overtakes(): boolean {
-    return this.hasPriorities || keepsLast(this.config);
+    return this.hasPriorities || keepsLast(this.config) || this.hasReplaced;
   }
 
   get memoryBytes(): number {

@@ -37,7 +37,7 @@ export interface IdleConsumer extends ConsumerAddress {
 /**
  * Why messages wait. `consumers`: none of them can take one, each for its own reason. `release`: no consumer has the release that they need.
  * `group`: a consumer has earlier messages of their groups. `group-pause`: these are delayed, or held back by the rate of the group.
- * `same-id`: a consumer has a message with the same id. `delay`: they are delayed. `on-hold`: they have failed for good, and keep
+ * `same-id`: a consumer has a message with the same id or key. `delay`: they are delayed. `on-hold`: they have failed for good, and keep
  * their places. `group-on-hold`: such a job is the first of their group.
  */
 export type WaitReason =
@@ -113,7 +113,8 @@ function* waitingMessages(state: ShardState, queue: QueueState): Generator<Waiti
   const standstill = blockedReasonOf(state, queue) ?? (isUnused ? 'no-consumer' : undefined);
   const missing = standstill === undefined ? withoutRelease(queue) : 0;
   const reason = standstill ?? held ?? 'consumers';
-  yield { reason, messages: ready + suspects + reserved - missing };
+  const until = reason === 'backoff' && { untilMs: queue.backoffUntilMs };
+  yield { reason, messages: ready + suspects + reserved - missing, ...until };
   if (missing > 0) yield { reason: 'release', messages: missing, ...missingRelease(queue) };
   if (behind > reserved) yield { messages: behind - reserved, ...whyBehind(queue) };
   yield { reason: 'delay', messages: delayed - onHold, untilMs: firstDueMs };
@@ -121,11 +122,12 @@ function* waitingMessages(state: ShardState, queue: QueueState): Generator<Waiti
 }
 
 /** Why the first message waits that is behind others. */
-function whyBehind({ messages, queuedIds, grouped, consumers }: QueueState): Omit<WaitingMessages, 'messages'> {
+function whyBehind(queue: QueueState): Omit<WaitingMessages, 'messages'> {
+  const { messages, grouped, consumers } = queue;
   const found = firstBehind(messages.chunks!.values(), messages.generation);
   if (found === undefined) return { reason: 'group' };
   const { chunk, slot } = found;
-  if (queuedIds?.isFollower(chunk.positionAt(slot))) return { reason: 'same-id' };
+  if (queue.isFollower(chunk.positionAt(slot))) return { reason: 'same-id' };
   const messageGroup = chunk.storage!.messageGroupOf(slot);
   if (hasGroup(grouped?.heldGroups, messageGroup)) return { reason: 'moving' };
   const front = grouped!.frontOf(messageGroup)!;

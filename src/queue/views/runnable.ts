@@ -1,3 +1,4 @@
+import { NEVER } from '../commands/shard-time.ts';
 import { KINDS } from '../rules/delivering/gate.ts';
 import { stepMsOf } from '../state/pace.ts';
 import { Wish } from '../state/permits.ts';
@@ -28,7 +29,7 @@ export function runnableJobs(queue: QueueState, facts: RunnableFacts): number | 
   // A moved queue may still have messages in its former shard (R33).
   const { unacked = 0, ready = 0, behind = 0, resting = 0, circuitOpenSinceMs = 0 } = queue.totals?.elsewhere ?? {};
   const running = messages.unacked + unacked;
-  if (queue.pausedMs !== undefined) return running;
+  if (queue.pausedMs !== undefined || queue.backoffUntilMs !== NEVER) return running;
   if (circuit?.isOpen || circuitOpenSinceMs > 0)
     return Math.max(running, Math.min(1, messages.waiting + messages.delayed - messages.onHold + ready + resting));
   const waiting = KINDS.reduce((sum, kind) => sum + messages[kind], ready - behind);

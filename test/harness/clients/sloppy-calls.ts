@@ -246,6 +246,7 @@ export const CALLS = {
       options<Client.JobOptions>({
         id: text,
         key: text,
+        keepLast: flag,
         name: text,
         attempts: count,
         retryAfterMs: time,

@@ -34,6 +34,7 @@ import {
 import { startServices } from '../nodes/node-services.ts';
 import { ShellClient, ShellCluster } from '../nodes/shell-cluster.ts';
 import { WatchedCluster } from '../nodes/watched-cluster.ts';
+import { INDEX, INDEX_QUEUE, LastChanges } from './last-changes.ts';
 import { OwnIds } from './own-ids.ts';
 import { consume, openSession } from './workers.ts';
 
@@ -67,7 +68,7 @@ const SCHEDULE = {
 const LEARNT_MS = 10_000;
 
 /**
- * Keyed orders, scheduled runs and replays on three simulated nodes. The clients' node never fails, and the others do. With `isUpgraded`,
+ * Keyed orders, changes with `keepLast`, scheduled runs and replays on three simulated nodes. The clients' node never fails, and the others do. With `isUpgraded`,
  * the cluster begins with the behaviour of the previous release, and finishes its upgrade after a third of the jobs.
  */
 export async function runKeyedJobs(seed: number, count: number, isUpgraded: boolean) {
@@ -91,7 +92,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
       assert(result.error.code === 'unavailable' || reason.includes('wait for its end'), reason);
     }
   };
-  const queues = { ...KEYED_QUEUES, [REPORTS]: { settings: {}, arguments: HISTORY } };
+  const queues = { ...KEYED_QUEUES, [REPORTS]: { settings: {}, arguments: HISTORY }, [INDEX]: INDEX_QUEUE };
   for (const [name, given] of Object.entries(queues)) {
     const request = { vhost: VHOST, name, ...given, arguments: tableOf(given.arguments) };
     const declare = () => management.jobQueues.declare(request, access, queue => shop.session.declareQueue(queue));
@@ -255,6 +256,14 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
     ids.ownRunsFromS = (shop.node.clock.wallMs() + LEARNT_MS) / 1_000;
   };
 
+  const changes = new LastChanges(world, shell.random.fork('changes'), await connect());
+  const change = async (): Promise<void> => {
+    while (!hasOwnIds()) await wait(200);
+    await changes.play(count / 2);
+    while ((await application.left(INDEX as KeyedQueue)) > 0) await wait(200);
+    changes.judge();
+  };
+
   let isOver = false;
   const read = async (): Promise<void> => {
     for (; !isOver; await wait(READ_EVERY_MS)) for (const one of connections) one.flushed(one.deliveredMark());
@@ -270,7 +279,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
       while (!shell.node(name).isReady) await wait(100);
     }
   };
-  const played = Promise.all([orders.play(count, AT_ONCE), disturb(), report(), upgrade()])
+  const played = Promise.all([orders.play(count, AT_ONCE), disturb(), report(), upgrade(), change()])
     .then(() => ids.judge(management, access, answer))
     .finally(() => {
       isOver = true;
@@ -284,8 +293,9 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
     seed,
     ...orders.counts,
     ...ids.counts,
+    ...changes.counts,
     crashes,
     kills,
-    violation: broken ? `${KEYED_PROMISES[broken.promise]}: ${broken.text}` : ids.broken[0],
+    violation: broken ? `${KEYED_PROMISES[broken.promise]}: ${broken.text}` : (ids.broken[0] ?? changes.broken[0]),
   };
 }

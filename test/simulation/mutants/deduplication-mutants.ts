@@ -22,7 +22,7 @@ export const DEDUPLICATION_MUTANTS: readonly Mutant[] = [
     name: 'last-change-not-awaited',
     breaks: 'two consumers have messages with the same id in a queue that keeps the last one',
     file: 'src/queue/rules/waiting/waiting.ts',
-    find: 'if (queuedIds?.isFollower(chunk.positionAt(i)) === true) return NEVER;',
+    find: 'if (queue.isFollower(chunk.positionAt(i))) return NEVER;',
     replace: '',
     runsMax: 400,
   },

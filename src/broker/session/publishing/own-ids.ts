@@ -1,9 +1,12 @@
 import { digestOf } from '../../../lib/digest.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import { ID_HEADER } from '../../../message/job-key.ts';
 import { type JobFields, TRACKED_ID } from '../../../message/message-block.ts';
 import { withOwnId } from '../../../message/own-id.ts';
-import { decodeProperties } from '../../../message/properties.ts';
+import { decodeProperties, messageIdOf } from '../../../message/properties.ts';
+import { takesKeepLast } from '../../../queue/commands/keep-last.ts';
 import type { Publish } from '../../port/broker.ts';
+import { type BrokerError, notBeforeUpgrade } from '../../port/broker-error.ts';
 import type { RoutePlan } from './targets.ts';
 
 /**
@@ -13,7 +16,7 @@ import type { RoutePlan } from './targets.ts';
 
 /** The properties and the fields of a job with its own id. Undefined: the message keeps its id. */
 export function withKeyApart(
-  { ownId, isKeyed, origin }: Publish,
+  { ownId, isKeyed, keepsLast, origin }: Publish,
   properties: Uint8Array,
   fields: JobFields,
   plan: RoutePlan,
@@ -32,5 +35,18 @@ export function withKeyApart(
     origin: { ...fields.origin, isFixedRun: false, sharesId: false },
     key: { digest: digestOf(key!), jobId: ownId },
     isKeyed: true,
+    keepsLast,
   };
+}
+
+/** Refuses a publish with `keepsLast` unless all of its queues will follow that. */
+export function checkKeepLast(
+  { isKeyed, properties }: Publish,
+  { targets }: RoutePlan,
+  version: number,
+): BrokerError | undefined {
+  if (version < VERSIONS.v2_0_0) return notBeforeUpgrade('keepLast is');
+  if (!isKeyed || !messageIdOf(properties)) return { code: 'invalid', text: 'keepLast needs a key' };
+  if (targets.every(({ configs }) => configs.every(takesKeepLast))) return undefined;
+  return { code: 'invalid', text: 'keepLast needs a job queue without message groups' };
 }

@@ -1,28 +1,41 @@
 import { reached } from '../../../lib/reached.ts';
+import { replacedBy } from '../../../message/job-key.ts';
 import { keepsLast } from '../../commands/queue-config.ts';
+import { NEVER } from '../../commands/shard-time.ts';
 import { ReferenceState } from '../../pages/chunk-storage.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
+import { keyedIdAt } from '../../pages/key-columns.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { releaseReference } from '../leaving/drop-reference.ts';
+import { listAllExpiries } from '../leaving/expiry-tracking.ts';
+import { claimKeyHolder, keepsLastJob } from '../remembering/job-keys.ts';
 import { trackEnd } from '../remembering/tracking.ts';
 import { wake } from '../waiting/delayed-messages.ts';
 import { countDuplicate, idOf } from './deduplication.ts';
 
 /**
- * Queues that keep the last message with each id. A new message replaces the waiting one with its id, or waits for it while a consumer
- * has it (`QueuedIds`).
+ * A change that comes while its job runs must not be lost. So a queue can keep the last message with each id, and a job with `keepsLast`
+ * asks the same for its key:
+ *
+ * | the earlier message | the new one |
+ * | --- | --- |
+ * | waits or is delayed, also as a follower | replaces it, and takes its position, so that frequent changes cannot starve it |
+ * | is with a consumer | is its follower (`QueuedIds`): it waits until that one has left, and runs instead of its retry |
  */
 
 /** The position of the waiting message that the arriving one replaces; `NOT_FOUND`: there is none. */
 export function findReplaced(state: ShardState, queue: QueueState): number {
-  const { config, queuedIds } = queue;
-  const id = queuedIds && keepsLast(config) ? idOf(state, config.deduplication!) : undefined;
-  const position = id === undefined ? NOT_FOUND : queuedIds!.find(id);
+  const position = keepsLastJob(state, queue) ? claimKeyHolder(state, queue) : findSameId(state, queue);
   if (position === NOT_FOUND) return NOT_FOUND;
   const chunk = queue.messages.chunkOfHeld(position);
   return chunk.storage!.states[chunk.slotOf(position)] === ReferenceState.checkedOut ? NOT_FOUND : position;
+}
+
+function findSameId(state: ShardState, { config, queuedIds }: QueueState): number {
+  const id = queuedIds && keepsLast(config) ? idOf(state, config.deduplication!) : undefined;
+  return id === undefined ? NOT_FOUND : queuedIds!.find(id);
 }
 
 /** Puts the arriving message in the place of the one at `position`, as a ready message. */
@@ -34,8 +47,10 @@ export function replace(state: ShardState, queue: QueueState, position: number):
   const chunk = messages.chunkOfHeld(position);
   state.tracker.touch(chunk);
   const slot = chunk.slotOf(position);
-  const { tracked } = chunk.storage!;
-  if (tracked !== undefined) trackEnd(state, queue, chunk, slot, 'replaced');
+  const { tracked, times } = chunk.storage!;
+  const successor = keepsLastJob(state, queue) ? { worker: '', reason: replacedBy(arriving.key!.jobId) } : undefined;
+  if (tracked !== undefined) trackEnd(state, queue, chunk, slot, 'replaced', successor);
+  if (times !== undefined || arriving.timeMs !== NEVER) listAllExpiries(state, queue);
   messages.readyBytes += arriving.length - arriving.uncountedBytes - chunk.storage!.sizeAt(slot);
   releaseReference(state, chunk, slot);
   chunk.replace(state.pool, slot, arriving);
@@ -57,6 +72,18 @@ export function delayedUntilMs(state: ShardState, queue: QueueState, position: n
   return Math.min(askedMs, ends[slot]!);
 }
 
-/** Whether a later message with the same id waits for this one, which a consumer has. */
-export const isOutdated = ({ queuedIds }: QueueState, chunk: ReferenceChunk, slot: number): boolean =>
-  queuedIds?.followerOf(chunk, slot) !== undefined;
+/** Whether a later message with the same id or key waits for this one, which a consumer has. */
+export const isOutdated = (queue: QueueState, chunk: ReferenceChunk, slot: number): boolean =>
+  queue.followerOf(chunk, slot) !== undefined;
+
+/** The reason in the state of a running job that gives way to its follower. Undefined: the two share an id, not a key. */
+export function replacedByFollower(
+  { messages, tracking }: QueueState,
+  chunk: ReferenceChunk,
+  slot: number,
+): string | undefined {
+  const position = tracking?.keys.followerOf(chunk, slot);
+  if (position === undefined) return undefined;
+  const other = messages.chunkOfHeld(position);
+  return replacedBy(keyedIdAt(other.storage!, other.slotOf(position)));
+}

@@ -102,7 +102,8 @@ function checkout(state: ShardState, queue: QueueState): boolean {
   const standstill = blockedReasonOf(state, queue);
   if (standstill === 'moving') return true;
   const { circuit } = queue;
-  const isPaused = standstill === 'paused' || standstill === 'dead-letters' || awaitsUnseen(state, queue);
+  const isPaused =
+    standstill === 'paused' || standstill === 'backoff' || standstill === 'dead-letters' || awaitsUnseen(state, queue);
   if (queue.isStream) return isPaused || serveReaders(state, queue);
   if (!isPaused && queue.messages.suspects > 0 && !serveSuspects(state, queue)) return false;
   if (circuit !== undefined && !isPaused && !serveProbe(state, queue, hasReady(state, queue))) return false;

@@ -1,6 +1,7 @@
 import { VERSIONS } from '../../../lib/versions.ts';
 import { isAtLeast, NO_RELEASE, numberOf, type ReleaseNumber } from '../../../message/worker-release.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
+import { NEVER } from '../../commands/shard-time.ts';
 import type { ConsumerWait, QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import { WAIT_OVER } from '../../state/queue-totals.ts';
@@ -27,7 +28,8 @@ export const KINDS = ['ready', 'reserved', 'suspects'] as const;
 export type Kind = (typeof KINDS)[number];
 
 /** `OF_QUEUE` and `OF_CONSUMER` in `admin/rows/queue-reasons.ts` describe the reasons. */
-export type QueueWait = 'moving' | 'regrouping' | 'paused' | 'dead-letters' | 'rate' | 'outage' | 'recovering';
+export type QueueWait =
+  'moving' | 'regrouping' | 'paused' | 'backoff' | 'dead-letters' | 'rate' | 'outage' | 'recovering';
 export type Wait = ConsumerWait | 'trials' | 'stopped-release' | 'share' | 'busy' | 'release' | QueueWait;
 
 /** Why the taker may not have a message of this kind now. `isProbe`: it would be a probe of the circuit breaker. */
@@ -64,6 +66,7 @@ export function blockedReasonOf(state: ShardState, queue: QueueState, taker?: Qu
   if (queue.isShut || (queue.waitsUntilMs > WAIT_OVER && !taker?.isPseudo)) return 'moving';
   if (queue.isRegrouping) return 'regrouping';
   if (queue.pausedMs !== undefined) return 'paused';
+  if (queue.backoffUntilMs !== NEVER) return 'backoff';
   // A `get` cannot wait, and must not report an empty queue.
   if (awaitsDeadLetters(state, queue) && !taker?.isPseudo) return 'dead-letters';
   return awaitsFormerShard(state, queue, taker) ? 'moving' : undefined;

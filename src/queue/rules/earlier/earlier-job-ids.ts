@@ -11,14 +11,18 @@ import type { ShardState } from '../../state/shard-state.ts';
  * after an upgrade, come back as dead letters, and arrive from nodes that have not yet learnt that the upgrade is finished.
  */
 
-/** Whether the queue has a job from before version 78 with this id. It does not know whether that id is a key. */
-export function hasSharedKey({ version, lastEntryOfSharedIds }: ShardState, queue: QueueState, key: Digest): boolean {
+/** The position of the last job from before version 78 with this id. The queue does not know whether that id is a key. */
+export function findSharedKey(
+  { version, lastEntryOfSharedIds }: ShardState,
+  queue: QueueState,
+  key: Digest,
+): number | undefined {
   const { messages, tracking } = queue;
   const isEarlier = (position: number): boolean => {
     const chunk = messages.chunkOfHeld(position);
     return version < VERSIONS.v2_0_0 || chunk.storage!.entries[chunk.slotOf(position)]! <= lastEntryOfSharedIds;
   };
-  return tracking!.positionsOf(key).some(position => messages.isInQueue(position) && isEarlier(position));
+  return tracking!.positionsOf(key).findLast(position => messages.isInQueue(position) && isEarlier(position));
 }
 
 /** The key of the arriving message if that is also its id. */

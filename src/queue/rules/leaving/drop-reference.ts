@@ -10,6 +10,7 @@ import { forgetWaitingIds } from '../arriving/deduplication.ts';
 import { freePurgedIds } from '../arriving/held-ids.ts';
 import { forgetFailure } from '../failing/failures.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
+import { forgetFollowers } from '../remembering/job-keys.ts';
 import { releaseNotes, takeNotes } from '../remembering/notes.ts';
 import { trackEnd } from '../remembering/tracking.ts';
 import { leaveMessageGroup, regroupHeld } from '../waiting/message-groups.ts';
@@ -167,6 +168,7 @@ export function purge(state: ShardState, queue: QueueState): number {
   const { waiting, delayed } = queue.messages;
   const messages = waiting + delayed;
   forgetWaitingIds(state, queue);
+  forgetFollowers(state, queue);
   if (messages === 0) {
     scheduleDeadline(state, queue);
     return 0;

@@ -66,3 +66,10 @@ export function restoreExpiries(state: ShardState, { messages }: QueueState): vo
   orderExpiries(messages);
   if (state.version < VERSIONS.deadLetters) messages.expiries = undefined;
 }
+
+/** Called before a message takes the position of an earlier one. From then on, positions say nothing about the order of expiries. */
+export function listAllExpiries(state: ShardState, queue: QueueState): void {
+  if (queue.messages.overtakes) return;
+  queue.messages.hasReplaced = true;
+  restoreExpiries(state, queue);
+}

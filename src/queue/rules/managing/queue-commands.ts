@@ -6,6 +6,7 @@ import type { Outcome } from '../../commands/outcomes.ts';
 import type { ClientSession } from '../../state/client-sessions.ts';
 import { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import { endBackoff } from '../delivering/backoff.ts';
 import { useOwnRepeats } from '../moving/partition-changes.ts';
 import { restartIdleTime } from '../next-deadline.ts';
 import { changeTracking } from '../remembering/change-tracking.ts';
@@ -65,6 +66,7 @@ export function ensureQueue(
 }
 
 export function pauseQueue(state: ShardState, queue: QueueState, isPaused: boolean): undefined {
+  if (!isPaused && queue.pausedMs === undefined) endBackoff(state, queue);
   if (isPaused === (queue.pausedMs !== undefined)) return;
   state.tracker.touch(queue);
   // On the queue's page, this field follows the totals, which must exist.

@@ -123,6 +123,7 @@ function successorOf(state: ShardState, queue: QueueState): QueueState {
     usedMs,
     pausedMs,
     rateSet,
+    backoffUntilMs: queue.backoffUntilMs,
     canary: queue.canary,
   });
   // A position names one message of the queue, in whichever shard that is.

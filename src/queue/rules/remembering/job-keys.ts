@@ -1,11 +1,13 @@
 import type { Digest } from '../../../lib/digest.ts';
 import { type JobAlias, trackedDigestIn } from '../../../message/message-block.ts';
+import { takesKeepLast } from '../../commands/keep-last.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
 import { keyedIdAt, setKeyedId } from '../../pages/key-columns.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { hasSharedKey, sharedKeyOf } from '../earlier/earlier-job-ids.ts';
+import { findSharedKey, sharedKeyOf } from '../earlier/earlier-job-ids.ts';
+import { takeTurnOf } from '../waiting/waiting.ts';
 
 /**
  * Finds jobs by their keys. Each job has an id of its own, so no rule for states, results or cancellations knows of keys.
@@ -13,6 +15,8 @@ import { hasSharedKey, sharedKeyOf } from '../earlier/earlier-job-ids.ts';
  * The last job that has arrived with a key holds it until it leaves the queue (`Tracking.keys`). It then leaves an alias among the ends:
  * a record with the job's id, under a digest that follows from the key. So the alias is forgotten, and backed up, with the job's end. A
  * replay leaves such an alias for the id of its original.
+ *
+ * Two jobs hold one key only while a consumer has the first, and the second is its follower (`arriving/last-messages.ts`).
  */
 
 /** Keep the aliases apart from the ends of jobs whose ids have the same text. The numbers are on disk. */
@@ -43,18 +47,50 @@ export function recordAliases(state: ShardState, queue: QueueState, position: nu
   const { messages, tracking } = queue;
   const earlier = tracking!.keys.find(key.digest);
   if (earlier !== NOT_FOUND) {
-    const chunk = messages.chunkOfHeld(earlier);
-    dropKey(state, queue, chunk, chunk.slotOf(earlier));
+    // A restored or shovelled job leaves the key to a follower, which would otherwise run beside the job that it waits for.
+    if (tracking!.keys.isFollower(earlier)) return;
+    const isFollowed = keepsLastJob(state, queue) && messages.isInQueue(earlier);
+    if (!isFollowed) dropKeyAt(state, queue, earlier);
   }
-  tracking!.keys.add(key.digest, position);
+  giveKey(state, queue, key, position);
+}
+
+function giveKey(state: ShardState, { messages, tracking }: QueueState, key: JobAlias, position: number): void {
   const chunk = messages.chunkOfHeld(position);
+  state.tracker.touch(chunk);
+  tracking!.keys.add(key.digest, position);
   setKeyedId(chunk.storage!, chunk.slotOf(position), key.jobId);
 }
 
-function dropKey(state: ShardState, { tracking }: QueueState, chunk: ReferenceChunk, slot: number): void {
+function dropKeyAt(state: ShardState, queue: QueueState, position: number): void {
+  const chunk = queue.messages.chunkOfHeld(position);
+  dropKey(state, queue, chunk, chunk.slotOf(position));
+}
+
+function dropKey(state: ShardState, queue: QueueState, chunk: ReferenceChunk, slot: number): void {
   state.tracker.touch(chunk);
-  tracking!.keys.remove(chunk, slot);
+  const follower = queue.tracking!.keys.remove(chunk, slot);
   chunk.storage!.keys!.fill(0, slot * 3, slot * 3 + 3);
+  if (follower !== undefined) takeTurnOf(state, queue, follower);
+}
+
+/** Called by a purge, which drops its references only in steps. Running jobs are retried again from now on, and hold their keys alone. */
+export function forgetFollowers(state: ShardState, queue: QueueState): void {
+  for (const position of [...(queue.tracking?.keys.followers ?? [])]) dropKeyAt(state, queue, position);
+}
+
+/** Whether the arriving job replaces or follows the one with its key. */
+export const keepsLastJob = ({ arriving }: ShardState, { config }: QueueState): boolean =>
+  arriving.keepsLast && arriving.key !== undefined && takesKeepLast(config);
+
+/** The position of the last job in the queue with the arriving job's key, or `NOT_FOUND`. A job from before version 78 gets that key now. */
+export function claimKeyHolder(state: ShardState, queue: QueueState): number {
+  const { digest } = state.arriving.key!;
+  const position = queue.tracking!.keys.find(digest);
+  if (position !== NOT_FOUND) return queue.messages.isInQueue(position) ? position : NOT_FOUND;
+  const shared = findSharedKey(state, queue, digest);
+  if (shared !== undefined) giveKey(state, queue, { digest, jobId: '' }, shared);
+  return shared ?? NOT_FOUND;
 }
 
 /** Frees the key of a message that leaves the queue. */
@@ -72,7 +108,8 @@ export function keyHolder(state: ShardState, queue: QueueState): string | undefi
   if (key === undefined) return undefined;
   const { messages, tracking } = queue;
   const position = tracking!.keys.find(key);
-  if (position === NOT_FOUND || !messages.isInQueue(position)) return hasSharedKey(state, queue, key) ? '' : undefined;
+  if (position === NOT_FOUND || !messages.isInQueue(position))
+    return findSharedKey(state, queue, key) === undefined ? undefined : '';
   const chunk = messages.chunkOfHeld(position);
   return keyedIdAt(chunk.storage!, chunk.slotOf(position));
 }
@@ -80,6 +117,7 @@ export function keyHolder(state: ShardState, queue: QueueState): string | undefi
 /** Whether another job holds the key of the arriving message. A backup is restored whole (`isAboveLimit`), and an edited copy may replace its original. */
 export function isKeyTaken(state: ShardState, queue: QueueState): boolean {
   const { again } = state.arriving;
+  if (keepsLastJob(state, queue)) return false;
   return !again?.isAboveLimit && again?.replaces?.queue !== queue.id && keyHolder(state, queue) !== undefined;
 }
 

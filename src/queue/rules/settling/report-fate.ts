@@ -3,6 +3,7 @@ import { VERSIONS } from '../../../lib/versions.ts';
 import { Settlement } from '../../commands/commands.ts';
 import type { SettleTerms } from '../../commands/settle-terms.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import { replacedByFollower } from '../arriving/last-messages.ts';
 import { countWork } from '../failing/canary.ts';
 import { isOfOneEndpoint, isWatchedByCircuit, learnForCircuit } from '../failing/circuit-breaker.ts';
 import { suspectSettled } from '../failing/isolation.ts';
@@ -39,8 +40,8 @@ export function trackFate(state: ShardState, fate: Fate): void {
   const retried = retriedIdOf(fate);
   const keepsReason = kind === 'cancelled' && !fate.isAcknowledged && state.version >= VERSIONS.v2_0_0;
   if (retried !== undefined) trackFailedAttempt(state, queue, chunk, i, failure!, retried);
-  if (kind === 'cancelled' || kind === 'replaced')
-    trackDeparture(state, consumer, chunk, i, kind, keepsReason ? failure?.reason : undefined);
+  if (kind === 'cancelled') trackDeparture(state, consumer, chunk, i, kind, keepsReason ? failure?.reason : undefined);
+  else if (kind === 'replaced') trackDeparture(state, consumer, chunk, i, kind, replacedByFollower(queue, chunk, i));
   else if ((kind === 'requeued' || kind === 'on-hold') && failure !== undefined)
     trackFailedAttempt(state, queue, chunk, i, failure);
   else if (kind === 'acknowledged' && failure !== undefined) trackEnd(state, queue, chunk, i, 'rejected', failure);

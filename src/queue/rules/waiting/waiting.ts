@@ -10,9 +10,10 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { rescheduleExpiry } from '../leaving/expiry-tracking.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 
-/** When a waiting message may be delivered; `NEVER`: others of its group, or with its id, come first, here or in another shard. */
-export function turnMs({ grouped, turns, pace, queuedIds }: QueueState, chunk: ReferenceChunk, i: number): number {
-  if (queuedIds?.isFollower(chunk.positionAt(i)) === true) return NEVER;
+/** When a waiting message may be delivered; `NEVER`: others of its group, or with its id or key, come first, here or in another shard. */
+export function turnMs(queue: QueueState, chunk: ReferenceChunk, i: number): number {
+  const { grouped, turns, pace } = queue;
+  if (queue.isFollower(chunk.positionAt(i))) return NEVER;
   if (grouped === undefined) return 0;
   // With turns, `updateOffers` decides this when the message waits.
   if (turns !== undefined) return chunk.storage!.messageGroupOf(i) === 0 ? 0 : NEVER;
