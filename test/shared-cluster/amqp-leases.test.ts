@@ -351,14 +351,15 @@ it.concurrent('makes a queue a job queue over AMQP, with the permissions of the 
   const administration = cluster.administration(2);
   await administration.putUser({ user: 'plain', password: { clear: 'plain' }, tags: [] });
   await administration.setPermissions({ user: 'plain', vhost: '/', configure: '^a/b$', write: '.*', read: '.*' });
-  const declared = async (user: string, name: string) => {
+  const declared = async (user: string, name: string | Uint8Array) => {
     const channel = await (await cluster.connect(user, { node: 2 })).createConfirmChannel();
     channel.sendToQueue('amq.job-queue', Buffer.from(name));
     return Promise.any([channel.waitForConfirms().then(() => 'confirmed'), once(channel, 'error').then(String)]);
   };
   expect(await declared('plain', 'a/b')).toMatch(/403.*amq.job-queue: .*a\/b.failed/);
   expect(await declared('guest', 'x'.repeat(2_000))).toMatch(/406.*amq.job-queue/);
-  expect(await declared('guest', '')).toMatch(/406.*amq.job-queue/);
+  for (const name of ['', Uint8Array.of(0xff), '€'.repeat(400)])
+    expect(await declared('guest', name)).toMatch(/406.*amq.job-queue: the body must be the name of a queue/);
   expect([await declared('guest', 'a/b'), await declared('plain', 'a/b')]).toEqual(['confirmed', 'confirmed']);
   expect(await http().get('/api/queues/%2F/a%2Fb.failed')).toMatchObject({ durable: true });
 });

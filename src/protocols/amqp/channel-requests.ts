@@ -46,14 +46,21 @@ export type AskApi = (
 
 /** Copies the body, because its buffers are reused (design rule R20). The body for `amq.job-queue` is the name of the queue. */
 export function callOf(vhost: string, request: Pick<AmqpPublish, 'routingKey' | 'body'>): HttpCall {
-  const [body, place] = [concatBytes(request.body), encodeURIComponent(vhost)];
-  if (request.routingKey === RENEWAL_KEY) return { method: 'POST', path: `warren/leases/${place}`, body };
-  const queue = encodeURIComponent(utf8Decode(body.subarray(0, NAME_READ_BYTES)));
+  const place = encodeURIComponent(vhost.toWellFormed());
+  if (request.routingKey === RENEWAL_KEY)
+    return { method: 'POST', path: `warren/leases/${place}`, body: concatBytes(request.body) };
+  const queue = encodeURIComponent(nameIn(request));
   return { method: 'PUT', path: `warren/job-queues/${place}/${queue}`, body: new Uint8Array(0) };
 }
 
 /** More than the longest name of a queue, so a name that is cut is still refused. */
 const NAME_READ_BYTES = 1_024;
+/** Empty if the body is not UTF-8, because no path can have such a name. */
+function nameIn({ body }: Pick<AmqpPublish, 'body'>): string {
+  const name = utf8Decode(concatBytes(body).subarray(0, NAME_READ_BYTES));
+  return name.isWellFormed() ? name : '';
+}
+
 const OK = 200;
 const NOT_AUTHORISED = 401;
 
@@ -80,6 +87,9 @@ export function answerRequest(
   request: AmqpPublish,
   decided: (isAccepted: boolean) => void,
 ): AmqpError | undefined {
+  const key = request.routingKey;
+  if (key === JOB_QUEUE_KEY && nameIn(request) === '')
+    return amqpError('precondition-failed', `${key}: the body must be the name of a queue, in UTF-8`);
   const { replyTo, correlationId } = decodeProperties(request.properties)!;
   const reply = new AmqpPublish();
   reply.exchange = DEFAULT_EXCHANGE;
@@ -91,7 +101,6 @@ export function answerRequest(
     const refused = context.session.checkPublish(reply);
     if (refused !== undefined) return toAmqpError(refused);
   }
-  const key = request.routingKey;
   context.wait(context.askApi!(request), answer => {
     decided(answer.status === OK);
     if (!replyTo) {

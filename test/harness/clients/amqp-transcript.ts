@@ -3,6 +3,7 @@ import { utf8Decode, utf8Encode } from '../../../src/lib/bytes.ts';
 import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../../src/message/properties.ts';
 import { type AmqpError, replyText } from '../../../src/protocols/amqp/amqp-error.ts';
+import type { AskApi } from '../../../src/protocols/amqp/channel-requests.ts';
 import { type ConnectionHost, ConnectionMachine } from '../../../src/protocols/amqp/connection-machine.ts';
 import { FrameParser } from '../../../src/protocols/amqp/frame-parser.ts';
 import type { FrameWriter } from '../../../src/protocols/amqp/frame-writer.ts';
@@ -22,12 +23,15 @@ export class TestConnection implements ConnectionHost {
   #names = 0;
   #pending = 0;
 
-  constructor(limits: Partial<AmqpLimits> = {}, broker = new MemoryBroker()) {
+  constructor(limits: Partial<AmqpLimits> = {}, broker = new MemoryBroker(), askApi?: AskApi) {
     this.broker = broker;
     this.writer = newWriter();
     const all = { ...DEFAULT_LIMITS, ...limits };
     this.#parser = new FrameParser(all.frameBytesMax);
-    this.machine = new ConnectionMachine({ broker, limits: all, peerAddress: 'test:1', writer: this.writer }, this);
+    this.machine = new ConnectionMachine(
+      { broker, limits: all, peerAddress: 'test:1', writer: this.writer, askApi },
+      this,
+    );
   }
 
   /** As a connection does with a chunk. Also called without bytes, to go on after a hold. */
@@ -135,8 +139,12 @@ export const HANDSHAKE: readonly Method[] = [
 ];
 
 /** A connection whose handshake is done, with channel 1 open. */
-export async function openConnection(limits: Partial<AmqpLimits> = {}, broker?: MemoryBroker): Promise<TestConnection> {
-  const connection = new TestConnection(limits, broker);
+export async function openConnection(
+  limits: Partial<AmqpLimits> = {},
+  broker?: MemoryBroker,
+  askApi?: AskApi,
+): Promise<TestConnection> {
+  const connection = new TestConnection(limits, broker, askApi);
   connection.push(new Uint8Array(PROTOCOL_HEADER));
   for (const method of HANDSHAKE) {
     connection.push(methodBytes(0, method));

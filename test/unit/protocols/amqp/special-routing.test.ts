@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { REPLY_QUEUE } from '../../../../src/broker/port/names.ts';
+import { utf8Encode } from '../../../../src/lib/bytes.ts';
+import { encodeProperties } from '../../../../src/message/properties.ts';
+import { contentBytes } from '../../../harness/clients/amqp-client.ts';
 import { expectTranscript, openConnection } from '../../../harness/clients/amqp-transcript.ts';
 
 describe('exchange.bind and exchange.unbind', () => {
@@ -24,6 +27,32 @@ describe('exchange.bind and exchange.unbind', () => {
       * report NOT_FOUND - no exchange 'none' in vhost '/'
       `,
     );
+  });
+});
+
+describe('a request to amq.job-queue', () => {
+  const REFUSAL = 'report PRECONDITION_FAILED - amq.job-queue: the body must be the name of a queue, in UTF-8';
+
+  it.each([
+    ['a name that looks like a path', utf8Encode('../ä?x'), 'warren/job-queues/%2F/..%2F%C3%A4%3Fx'],
+    ['no name', new Uint8Array(0), REFUSAL],
+    ['a byte that is not UTF-8', Uint8Array.of(0xff), REFUSAL],
+    ['a long name that is cut inside a character', utf8Encode('€'.repeat(400)), REFUSAL],
+  ])('with %s', async (_, body, wanted) => {
+    const connection = await openConnection({}, undefined, async (_client, { path }) => {
+      connection.events.push(path);
+      return { status: 200, json: '{}' };
+    });
+    const publish = {
+      name: 'basic.publish',
+      exchange: '',
+      routingKey: 'amq.job-queue',
+      mandatory: false,
+      immediate: false,
+    } as const;
+    connection.push(contentBytes(1, publish, encodeProperties({}), body));
+    await connection.turn();
+    expect(connection.events).toEqual([wanted]);
   });
 });
 
