@@ -51,9 +51,7 @@ export class PastFinder {
   ): Promise<Pick<MessageStatus, 'state' | 'attempts'>> {
     const past = await this.of(message, row);
     if (past === undefined) return { state: 'unknown', attempts: 0 };
-    const { browser } = this.#shard.machine;
-    const later =
-      past.isRepeated && browser.statusOf(queueOfHistory(this.#history), digestOf(trackedIdOf(message.properties)!));
+    const later = past.isRepeated && this.#current().latest(digestOf(trackedIdOf(message.properties)!));
     const job = later || past.status;
     const isCurrent = job.atMs <= atMs || job.state === 'on_hold' || RISKY_STATES.some(risky => risky === job.state);
     return isCurrent ? job : { ...job, state: 'running' };

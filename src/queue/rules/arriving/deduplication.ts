@@ -74,11 +74,13 @@ export function rememberId(state: ShardState, queue: QueueState, position: numbe
   const { deduplication } = config;
   const id = deduplication && idOf(state, deduplication);
   if (id === undefined) return;
-  const { isMoved, publishedMs } = state.arriving;
+  const { isMoved, publishedMs, replayOf } = state.arriving;
   const isOrdered = state.version >= VERSIONS.storedAgain && keepsLast(config);
   const { window } = deduplication!;
   const comesAgain = isNew && isMoved && !isOrdered && isKnown(state, queue);
-  if (holdsIds(state, queue) && !isKeyed(state, queue)) holdId(state, queue, id, position);
+  // A known id stays with the original of a replay. Otherwise a purge of the replay would free the id of a job that is done.
+  const isOfOriginal = comesAgain && replayOf !== undefined;
+  if (holdsIds(state, queue) && !isKeyed(state, queue) && !isOfOriginal) holdId(state, queue, id, position);
   if (comesAgain) {
     if (window === undefined && state.version >= VERSIONS.passedIds) passId(state, queue, id, position);
     return;

@@ -1,0 +1,100 @@
+import { expect, it } from 'vitest';
+import type { KeptOrder } from '../../../src/admin/messages/kept-messages.ts';
+import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
+import { ID_HEADER } from '../../../src/message/job-key.ts';
+import { encodeProperties } from '../../../src/message/properties.ts';
+import type { TaskKey } from '../../../src/service-definitions/task.ts';
+import { int, table, text } from '../../harness/broker/metadata.ts';
+import { endOfTask } from './task-controllers.ts';
+import { Scene } from './watched-scene.ts';
+
+/** A replay has an id of its own, and still belongs to the job that it repeats. */
+
+async function jobQueue() {
+  const scene = await Scene.begin();
+  const { client, shell } = scene;
+  const { replays, redrives } = scene.watched.management;
+  await scene.queue('failed');
+  await scene.queue('jobs', {
+    'x-history-max-age': text('7D'),
+    'x-track': text('1D'),
+    'x-message-deduplication': { type: 'boolean', value: true },
+    'x-cache-ttl': int(86_400_000),
+    'x-dead-letter-exchange': text(''),
+    'x-dead-letter-routing-key': text('failed'),
+  });
+  const finish = async (task: TaskKey): Promise<void> => {
+    await shell.world.until('the task ends', () => endOfTask(shell, task) !== undefined);
+  };
+  const order = { vhost, user: 'guest', rate: undefined };
+  return {
+    waiting: () => client.count('jobs'),
+    purge: () => scene.done(client.session.purgeQueue('jobs')),
+    async publish(messageId: string): Promise<void> {
+      const headers = table({ [ID_HEADER]: text(messageId) });
+      await shell.world.until('it may publish', () => client.connection.mayPublish);
+      client.publish('jobs', messageId, '', {
+        headers: () => headers,
+        properties: encodeProperties({ messageId, headers }),
+      });
+      await shell.world.run(1_000);
+    },
+    async work(how: 'settle' | 'discard'): Promise<void> {
+      const got = await client.get('jobs');
+      if (typeof got === 'string') throw new Error(got);
+      client.settle(got, how);
+      await shell.world.run(1_000);
+    },
+    replay: async (messages: KeptOrder = {}) =>
+      finish(await scene.done(replays.start({ ...order, queue: 'jobs', to: undefined, messages }))),
+    redrive: async () => finish(await scene.done(redrives.redrive({ ...order, queue: 'failed' }))),
+  };
+}
+
+it('keeps the id of a job that is done when a purge takes its replay', async () => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay');
+  await jobs.work('settle');
+  await jobs.replay();
+  await jobs.purge();
+  await jobs.publish('pay');
+  expect(await jobs.waiting()).toBe(0);
+});
+
+it('lets the replay of a purged job take its id again', async () => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay');
+  await jobs.purge();
+  await jobs.replay();
+  await jobs.publish('pay');
+  expect(await jobs.waiting()).toBe(1);
+});
+
+it.each<KeptOrder>([{}, { states: ['purged'] }])(
+  'replays a job once whose first replay has failed and was redriven: %j',
+  async messages => {
+    const jobs = await jobQueue();
+    await jobs.publish('pay');
+    await jobs.purge();
+    await jobs.replay();
+    await jobs.work('discard');
+    await jobs.redrive();
+    await jobs.purge();
+    await jobs.replay(messages);
+    expect(await jobs.waiting()).toBe(1);
+    await jobs.replay(messages);
+    expect(await jobs.waiting()).toBe(1);
+  },
+);
+
+it('skips the first message of a redriven job while its replay waits', async () => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay');
+  await jobs.work('discard');
+  await jobs.redrive();
+  await jobs.work('settle');
+  const first = { offsets: [{ first: 0, end: 1 }] };
+  await jobs.replay(first);
+  await jobs.replay(first);
+  expect(await jobs.waiting()).toBe(1);
+});
