@@ -32,7 +32,7 @@ async function historyWith(settings: object, reason?: string): Promise<Scene> {
 
 async function replayed(scene: Scene, messages: KeptOrder): Promise<string[]> {
   const { replays } = scene.watched.management;
-  const order = { vhost, queue: 'jobs', user: 'guest', to: 'target', messages, rate: undefined };
+  const order = { vhost, queue: 'jobs', user: 'guest', to: 'target', messages, rate: undefined, allStates: true };
   const dry = await scene.done(replays.dryRun(order, undefined));
   const task = await scene.done(replays.start(order));
   await scene.shell.world.until('the replay ends', () => endOfTask(scene.shell, task) !== undefined);
