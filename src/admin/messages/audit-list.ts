@@ -112,11 +112,14 @@ export class AuditList {
 const eventIn = ({ block }: QueuedMessageRow): AuditEvent =>
   JSON.parse(utf8Decode(decodeMessageBlock(block).body)) as AuditEvent;
 
+/** An event about a virtual host itself has it as its object. */
+const vhostOf = ({ event, vhost, object }: AuditEvent) => (event.startsWith('vhost.') ? object : vhost);
+
 const matcher =
   ({ user, object, vhost, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }: AuditSearch) =>
   (event: AuditEvent): boolean =>
     Date.parse(event.time) >= sinceMs &&
     Date.parse(event.time) < untilMs &&
     (user === undefined || event.user === user) &&
-    (vhost === undefined || event.vhost === vhost) &&
+    (vhost === undefined || vhostOf(event) === vhost) &&
     (object === undefined || [event.object, event.source, event.to, event.exchange].includes(object));

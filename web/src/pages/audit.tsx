@@ -1,10 +1,12 @@
 import { useState } from 'preact/hooks';
-import type { AuditEvent } from '../../../src/http-api/access.ts';
-import { localTime } from '../lib/format.ts';
+import type { AuditPage as AuditAnswer, AuditEvent } from '../../../src/http-api/access.ts';
+import { api } from '../lib/api.ts';
+import { dateTime, localTime, valueText } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { refine, useRoute } from '../lib/route.ts';
 import { ColumnChoice } from '../parts/column-choice.tsx';
 import { CsvButton } from '../parts/csv-button.tsx';
+import { Dialog } from '../parts/dialog.tsx';
 import { TextField } from '../parts/fields.tsx';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { type Column, listed, Table } from '../parts/table.tsx';
@@ -16,15 +18,22 @@ const COUNT_MAX = 1_000;
 
 /** The fields that only some events have, such as the settings before and after a change. */
 function detailsOf({ time: _, event: __, node: ___, user, address, protocol, vhost, object, ...details }: AuditEvent) {
-  const texts = Object.entries(details).map(([name, value]) => `${name}: ${textOf(value)}`);
+  const texts = Object.entries(details).map(([name, value]) => `${name}: ${valueText(value)}`);
   return texts.join(', ');
 }
 
-const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
-
-const COLUMNS: readonly Column<AuditEvent>[] = [
+const columnsFor = (open: (event: AuditEvent) => void): readonly Column<AuditEvent>[] => [
   { title: 'Time', width: 214, value: ({ time }) => new Date(time) },
-  { title: 'Event', widthMin: 136, value: ({ event }) => event },
+  {
+    title: 'Event',
+    widthMin: 136,
+    value: ({ event }) => event,
+    cell: row => (
+      <button type="button" class="in-cell" aria-haspopup="dialog" onClick={() => open(row)}>
+        {row.event}
+      </button>
+    ),
+  },
   { title: 'User', widthMin: 68, value: ({ user }) => user },
   { title: 'Address', width: 130, from: 1_000, value: ({ address }) => address },
   { title: 'Protocol', width: 80, from: 1_100, value: ({ protocol }) => protocol },
@@ -45,10 +54,46 @@ const TIMES = [
   ['until', 'Until'],
 ] as const;
 
+/** Requests all events that match the filters, page by page. */
+async function everyEvent(search: URLSearchParams): Promise<readonly AuditEvent[]> {
+  const events: AuditEvent[] = [];
+  let before: number | undefined;
+  do {
+    const page: AuditAnswer = await api('GET', `warren/audit?count=${COUNT_MAX}&before=${before ?? ''}&${search}`);
+    events.push(...page.events);
+    before = page.next;
+  } while (before !== undefined);
+  return events;
+}
+
+/** All fields of an event, for which its row has no room. */
+function EventDetails({
+  of: { event, time, ...fields },
+  onClose,
+}: {
+  readonly of: AuditEvent;
+  readonly onClose: () => void;
+}) {
+  return (
+    <Dialog title={event} onClose={onClose}>
+      <dl class="event">
+        {Object.entries({ time: dateTime(Date.parse(time)), ...fields }).map(([name, value]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{typeof value === 'object' ? <pre>{JSON.stringify(value, null, 2)}</pre> : value}</dd>
+          </div>
+        ))}
+      </dl>
+    </Dialog>
+  );
+}
+
 export function AuditPage() {
   const { query } = useRoute();
   const vhost = useChosenVhost();
   const [count, setCount] = useState(COUNT);
+  const [opened, setOpened] = useState<AuditEvent | undefined>();
+  const columns = columnsFor(setOpened);
   const names = [...FILTERS, ...TIMES].map(([name]) => name);
   const wanted = Object.entries({ vhost, ...Object.fromEntries(names.map(name => [name, query[name] ?? ''])) });
   const search = new URLSearchParams(wanted.filter(([, value]) => value !== ''));
@@ -58,8 +103,8 @@ export function AuditPage() {
     <Page isFull>
       <Heading title="Audit trail" note="Changes, logins and refusals, the latest first">
         <VhostChoice />
-        <ColumnChoice label="Events" columns={COLUMNS} />
-        <CsvButton name="audit-trail" columns={COLUMNS} rows={() => events} />
+        <ColumnChoice label="Events" columns={columns} />
+        <CsvButton name="audit-trail" columns={columns} rows={() => everyEvent(search)} />
       </Heading>
       <form class="search" aria-label="Find events" onSubmit={event => event.preventDefault()}>
         {FILTERS.map(([name, label, placeholder]) => (
@@ -85,7 +130,7 @@ export function AuditPage() {
       {data !== undefined && (
         <Table
           label="Events"
-          columns={COLUMNS}
+          columns={columns}
           rows={listed(events)}
           keyOf={event => JSON.stringify(event)}
           empty={
@@ -109,6 +154,10 @@ export function AuditPage() {
           </button>
         </p>
       )}
+      {data?.next !== undefined && count === COUNT_MAX && (
+        <p class="note">For earlier events, set Until. The CSV file has all events that match.</p>
+      )}
+      {opened !== undefined && <EventDetails of={opened} onClose={() => setOpened(undefined)} />}
     </Page>
   );
 }

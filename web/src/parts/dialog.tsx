@@ -11,7 +11,7 @@ interface DialogProps {
 }
 
 /** A modal window. The browser keeps the focus in it. */
-function Dialog({ title, onClose, children }: DialogProps) {
+export function Dialog({ title, onClose, children }: DialogProps) {
   const element = useModal();
   const cancelled = (event: Event): void => {
     event.preventDefault();
