@@ -27,6 +27,8 @@ export type Overview = {
    * query's `columns` names it.
    */
   readonly queue_totals: Lengths & Partial<Rated<'messages_backlog'>>;
+  /** True while some queues have no leader that answers. `queue_totals` is then the last known sum, or lacks these queues. */
+  readonly unavailable_queues?: boolean;
   readonly object_totals: Readonly<Record<'channels' | 'connections' | 'consumers' | 'exchanges' | 'queues', number>>;
   /** The name of the node that answers. Like `listeners` and `contexts`, it is present only for users with the tag `monitoring`. */
   readonly node?: string;

@@ -45,7 +45,7 @@ describe('during an incident', () => {
       .toEqual(['Waiting 0', 'Running 0', 'Retrying 0', 'Scheduled 0', 'Failed 15', 'Done']);
     await expect.poll(() => rowsOf(page).count()).toBe(15);
     await page.getByRole('link', { name: 'request failed with status code 503' }).click();
-    await expect.poll(() => rowsOf(page).count()).toBe(12);
+    await expect.poll(() => rowsOf(page).count()).toBe(9);
     await tabs.last().click();
     await expect.poll(() => rowsOf(page).count()).toBe(45);
     await page.getByRole('link', { name: 'mail-20', exact: true }).click();

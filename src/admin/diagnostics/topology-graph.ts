@@ -37,7 +37,7 @@ export interface GraphEdge {
 }
 
 /**
- * A queue, an exchange, or another cluster. Counts and rates are those of queues. They are undefined while no node answers for the queues.
+ * A queue, an exchange, or another cluster. Counts and rates are those of queues. They are undefined while one of the queues has no leader.
  */
 export interface GraphNode {
   readonly id: GraphId;
@@ -215,7 +215,7 @@ function queueNode(rows: readonly QueueRow[]): GraphNode {
     type: queueKind(record),
   } as const;
   const known = rows.flatMap(({ counts }) => counts ?? []);
-  if (known.length === 0) return about;
+  if (known.length < rows.length) return about;
   const sum = (numberIn: (counts: QueueStatistics) => number): number =>
     known.reduce((total, counts) => total + numberIn(counts), 0);
   return {

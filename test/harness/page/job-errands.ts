@@ -80,7 +80,7 @@ export function threeClickErrands(started: () => PageTest, handler: RegExp): voi
 
   it('sends one reason back', async () => {
     const sendBack: Thing = page =>
-      page.locator('.reasons tr', { hasText: 'status code 503' }).getByRole('button', { name: 'Send back…' });
+      page.locator('.reasons tr', { hasText: 'status code …' }).getByRole('button', { name: 'Send back…' });
     const page = await clicked(started(), link('15 failed in mails'), sendBack, button('Send 12 back'));
     await page.getByText('Sent back 12 jobs.').waitFor();
   });

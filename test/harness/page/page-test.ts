@@ -20,9 +20,19 @@ export class PageTest {
     this.http = new HttpTestClient(cluster.node('warren-0').management);
   }
 
-  /** `environment`: what the nodes are told. With `PAGE_NODES=1`, there is one node, which is enough for most tests. */
-  static async start(environment: Readonly<Record<string, string>> = {}): Promise<PageTest> {
-    const options = { restartAfterMs: 500, environment, nodes: Number(process.env.PAGE_NODES ?? 3) };
+  /**
+   * `environment`: what the nodes are told. `staysDown`: a killed node is not restarted. With `PAGE_NODES=1`, there is one node, which is
+   * enough for most tests.
+   */
+  static async start(
+    environment: Readonly<Record<string, string>> = {},
+    { staysDown = false } = {},
+  ): Promise<PageTest> {
+    const options = {
+      ...(!staysDown && { restartAfterMs: 500 }),
+      environment,
+      nodes: Number(process.env.PAGE_NODES ?? 3),
+    };
     const [cluster, browser] = await Promise.all([DevCluster.start(options), startBrowser()]);
     return new PageTest(cluster, browser);
   }

@@ -1,5 +1,6 @@
+import { type Amount, UNKNOWN } from './counts.ts';
 /** The value of a cell. A string stays text in the spreadsheet, whatever it looks like. */
-export type CsvValue = string | number | Date | null | undefined;
+export type CsvValue = string | Amount | Date | null | undefined;
 
 export interface CsvColumn<Row> {
   readonly title: string;
@@ -45,7 +46,7 @@ export function csvOf<Row>(columns: readonly CsvColumn<Row>[], rows: readonly Ro
     return `"${(isText ? text : `'${text}`).replace(hidden, "$1'").replaceAll('"', '""')}"`;
   };
   const cellOf = (value: CsvValue): string => {
-    if (value === undefined || value === null) return '';
+    if (value === undefined || value === null || value === UNKNOWN) return '';
     if (value instanceof Date) return value.toISOString();
     return typeof value === 'number' ? String(value).replace('.', decimal) : textCell(value);
   };

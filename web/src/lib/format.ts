@@ -1,13 +1,14 @@
 import { now } from './clock.ts';
+import type { Amount } from './counts.ts';
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const fine = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
 
-export const count = (value: number | undefined): string => (value === undefined ? '–' : whole.format(value));
+export const count = (value: Amount | undefined): string => (typeof value === 'number' ? whole.format(value) : '–');
 
 /** A rate per second. */
-export function rate(value: number | undefined): string {
-  if (value === undefined) return '–';
+export function rate(value: Amount | undefined): string {
+  if (typeof value !== 'number') return '–';
   return Math.abs(value) < 10 ? fine.format(value) : whole.format(value);
 }
 
@@ -15,8 +16,8 @@ export const perSecond = (value: number | undefined): string => (value === undef
 
 const UNITS = ['B', 'KB', 'MB', 'GB', 'TB'];
 
-export function bytes(value: number | null | undefined): string {
-  if (value === undefined || value === null) return '–';
+export function bytes(value: Amount | null | undefined): string {
+  if (typeof value !== 'number') return '–';
   let [size, unit] = [value, 0];
   while (size >= 1_000 && unit < UNITS.length - 1) {
     size /= 1_000;
@@ -76,7 +77,7 @@ export const withDates = (text: string): string => text.replace(TIME_IN_TEXT, ti
 export const localTime = (atMs: number): string =>
   new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toISOString().slice(0, -1);
 
-export const plural = (number: number, one: string, many = `${one}s`): string =>
+export const plural = (number: Amount, one: string, many = `${one}s`): string =>
   `${count(number)} ${number === 1 ? one : many}`;
 
 /** The name of a node as on the command line. The HTTP API adds a prefix that tools expect. */

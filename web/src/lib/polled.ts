@@ -1,6 +1,7 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { Answer } from '../../../src/http-api/paths.ts';
 import { ApiError, api, changeCount, onSignedOut } from './api.ts';
+import type { Shown } from './counts.ts';
 
 /** The interval between requests. The nodes measure their numbers equally often. */
 export const EVERY_MS = 5_000;
@@ -116,7 +117,7 @@ function ask(path: string): Promise<unknown> {
 }
 
 /** The answer to a GET request, repeated while the web UI is visible. */
-export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY_MS): Polled<Answer<'GET', P>> {
+export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY_MS): Polled<Shown<Answer<'GET', P>>> {
   const [, setTurn] = useState(0);
   const error = useRef<ApiError | undefined>(undefined);
   const asked = useRef(path);
@@ -141,7 +142,7 @@ export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY
   };
   const reload = useRepeated(run, everyMs, path ?? '');
   return {
-    data: path === undefined ? undefined : (remembered.get(path) as Answer<'GET', P>),
+    data: path === undefined ? undefined : (remembered.get(path) as Shown<Answer<'GET', P>>),
     error: error.current,
     isOld: answered.current !== path,
     reload,
@@ -149,7 +150,7 @@ export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY
 }
 
 /** Like `usePolled`, but never with a remembered answer, because a dialog must not state an outdated number. */
-export function useCurrent<P extends string>(path: P | undefined): Polled<Answer<'GET', P>> {
+export function useCurrent<P extends string>(path: P | undefined): Polled<Shown<Answer<'GET', P>>> {
   const polled = usePolled(path);
   return polled.isOld ? { ...polled, data: undefined } : polled;
 }

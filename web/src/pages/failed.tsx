@@ -7,6 +7,7 @@ import { href, refine } from '../lib/route.ts';
 import type { Search } from '../parts/searches.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { Tasks } from '../parts/tasks.tsx';
+import { IfAllAnswer } from '../parts/uncounted.tsx';
 import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
 import { Failures } from './failed/failures.tsx';
 import { diedText } from './queue/message.ts';
@@ -14,7 +15,7 @@ import { FoundMessages } from './queue/messages.tsx';
 import { DeathFields, SearchForm, useDraft } from './queue/search.tsx';
 import { SOUGHT_IN_QUEUE, searchOf } from './queue/search-fields.ts';
 
-/** The number of queues whose reasons are shown here. Other queues show them on their own pages. */
+/** The number of queues whose reasons are loaded at once, because each is a search of the queue. */
 const GROUPED_QUEUES = 5;
 
 /** The queues with failed messages, and a search in all of them. */
@@ -24,6 +25,7 @@ export function FailedPage() {
   const queues = data?.filter(queue => vhost === '' || queue.vhost === vhost);
   /** Changes when the user repeats a search. */
   const [turn, setTurn] = useState(0);
+  const [grouped, setGrouped] = useState(GROUPED_QUEUES);
   const draft = useDraft(SOUGHT_IN_QUEUE, () => setTurn(turn + 1));
   const search = searchOf(draft.fields);
   return (
@@ -33,7 +35,7 @@ export function FailedPage() {
       </Heading>
       <Outdated error={data && error} />
       {queues === undefined && <Waiting error={error} />}
-      {data !== undefined && queues?.length === 0 && <None vhost={vhost} elsewhere={data} />}
+      <IfAllAnswer>{data !== undefined && queues?.length === 0 && <None vhost={vhost} elsewhere={data} />}</IfAllAnswer>
       {queues !== undefined && queues.length > 0 && (
         <section class="panel">
           <SearchForm draft={draft} hasFocus isShort>
@@ -42,9 +44,17 @@ export function FailedPage() {
           {search === undefined ? (
             <>
               <FailedQueues of={queues} />
-              {queues.slice(0, GROUPED_QUEUES).map(queue => (
+              {queues.slice(0, grouped).map(queue => (
                 <Failures key={`${queue.vhost} ${queue.name}`} queue={queue} onMoved={reload} />
               ))}
+              {queues.length > grouped && (
+                <p class="note">
+                  These are the reasons in the {count(grouped)} longest of {plural(queues.length, 'queue')}.{' '}
+                  <button type="button" class="quiet" onClick={() => setGrouped(grouped + GROUPED_QUEUES)}>
+                    Show more queues
+                  </button>
+                </p>
+              )}
             </>
           ) : (
             <FoundIn

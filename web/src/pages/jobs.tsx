@@ -74,9 +74,9 @@ const columnsFor = (hasVhosts: boolean): readonly Column<WorkQueue>[] => [
     title: 'Attempts in 24 h',
     width: 200,
     from: 5,
-    cell: ({ vhost, name, attempts }) =>
+    cell: ({ vhost, name, state, attempts }) =>
       attempts === undefined ? (
-        <span class="nothing">none</span>
+        <span class="nothing">{state === 'down' ? '–' : 'none'}</span>
       ) : (
         <a href={href(['queues', vhost, name])} aria-label={`Charts of ${name}`}>
           <AttemptBars of={attempts} />

@@ -1,11 +1,11 @@
-import type { JobState } from '../../../src/http-api/jobs.ts';
+import type { JobState, JobStates } from '../../../src/http-api/jobs.ts';
 import { count, dateTime, runtime } from '../lib/format.ts';
 import { href } from '../lib/route.ts';
 import { Mark } from '../parts/small.tsx';
 import { progressText, RESULT_CHARS, resultText } from './queue/message.ts';
 import { CancelJob } from './timeline/cancel-job.tsx';
 import { Workflow } from './timeline/workflow.tsx';
-import { Timeline, useStates } from './timeline.tsx';
+import { Timeline, useCopies, useStates } from './timeline.tsx';
 
 function timeText({ at: endedMs, since, until, took_ms: tookMs }: JobState): string {
   if (endedMs !== undefined) return `${dateTime(endedMs)}${tookMs === undefined ? '' : `, after ${runtime(tookMs)}`}`;
@@ -28,6 +28,22 @@ export function MessageStates({ id, vhost }: { readonly id: string; readonly vho
   // The id may be that of a workflow, or of a job that has not been published yet.
   if (data.states.length === 0)
     return data.tracked_since === undefined ? null : <Workflow key={id} vhost={vhost} id={id} />;
+  return <States key={id} id={id} vhost={vhost} data={data} onChanged={reload} />;
+}
+
+interface StatesProps {
+  readonly id: string;
+  readonly vhost: string;
+  readonly data: JobStates;
+  readonly onChanged: () => void;
+}
+
+function States({ id, vhost, data, onChanged }: StatesProps) {
+  const search = useCopies(vhost, id, data.states);
+  const cancelled = (): void => {
+    search.again();
+    onChanged();
+  };
   const place = vhost === '/' ? '' : ` in ${vhost}`;
   return (
     <>
@@ -66,12 +82,12 @@ export function MessageStates({ id, vhost }: { readonly id: string; readonly vho
             ))}
           </tbody>
         </table>
-        <CancelJob vhost={vhost} id={id} states={data.states} onCancelled={reload} />
+        <CancelJob vhost={vhost} id={id} states={data.states} hasMessage={search.hasMessage} onCancelled={cancelled} />
       </section>
       <Workflow key={id} vhost={vhost} id={id} />
       <section aria-label={`Timeline${place}`}>
         <h2>Timeline</h2>
-        <Timeline key={id} vhost={vhost} id={id} {...data} />
+        <Timeline vhost={vhost} search={search} {...data} />
       </section>
     </>
   );

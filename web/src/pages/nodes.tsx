@@ -154,13 +154,15 @@ interface MeterProps {
   readonly format: (value: number | undefined) => string;
 }
 
-const Meter = ({ title, used = 0, limit = 0, isAlarmed = false, format }: MeterProps) => (
+const Meter = ({ title, used, limit, isAlarmed = false, format }: MeterProps) => (
   <div class={isAlarmed ? 'meter bad' : 'meter'}>
     <span>{title}</span>
     <span>
       {format(used)} <small>of {format(limit)}</small>
     </span>
-    <meter min={0} max={Math.max(1, limit)} value={used} aria-label={title} />
+    {used !== undefined && limit !== undefined && (
+      <meter min={0} max={Math.max(1, limit)} value={used} aria-label={title} />
+    )}
   </div>
 );
 
@@ -197,8 +199,9 @@ const Shards = ({ shards, down }: { readonly shards: readonly Shard[]; readonly 
               ))}
               {problem !== null && <small class="bad">{problem}</small>}
             </td>
-            <td class="number">{count(term)}</td>
-            <td class="number">{count(commit)}</td>
+            {/* Only a leader that answers reports its term, its commit index and the lag. */}
+            <td class="number">{lag === null ? '–' : count(term)}</td>
+            <td class="number">{lag === null ? '–' : count(commit)}</td>
             <td class="number">{lag === null ? '–' : count(lag)}</td>
           </tr>
         ))}

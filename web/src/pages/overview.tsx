@@ -1,5 +1,6 @@
 import { useMemo } from 'preact/hooks';
 import type { NodeRow } from '../../../src/http-api/cluster.ts';
+import { amountOf, isSome, UNKNOWN } from '../lib/counts.ts';
 import { bytes, count, duration, nodeName, perSecond, plural, rate } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
@@ -11,6 +12,7 @@ import { LENGTHS, RATES } from '../parts/message-lines.ts';
 import { PeriodChoice, periodQuery, usePeriod } from '../parts/period.tsx';
 import { Count, Figure, Heading, Outdated, Page, Rate, Waiting } from '../parts/small.tsx';
 import { Tasks } from '../parts/tasks.tsx';
+import { IfAllAnswer } from '../parts/uncounted.tsx';
 import { LOST } from './exchanges.tsx';
 import { JobsPanel } from './jobs.tsx';
 import { downSinceText } from './nodes/down-since.ts';
@@ -22,7 +24,7 @@ const BACKLOG = LENGTHS.map(line => (line.field === 'messages_ready' ? { ...line
 
 /** The node has samples of many more counters. */
 const COLUMNS = [
-  'product_version,totals_of,object_totals,queue_totals.messages,queue_totals.messages_ready',
+  'product_version,totals_of,unavailable_queues,object_totals,queue_totals.messages,queue_totals.messages_ready',
   ...BACKLOG.map(({ field }) => `queue_totals.${field},queue_totals.${field}_details`),
   ...RATES.map(({ field }) => `message_stats.${field}_details`),
   'message_stats.drop_unroutable_details.rate,message_stats.drop_unroutable_details.measured',
@@ -45,9 +47,11 @@ export function OverviewPage() {
   // There is no history for single virtual hosts.
   const hasPast = data.totals_of !== 'vhosts';
   const { queue_totals: totals, message_stats: stats, object_totals: objects } = data;
-  const { messages, messages_ready: ready, messages_unacknowledged: unacked } = totals;
+  const { messages, messages_ready: ready, messages_unacknowledged: unacked, messages_backlog: backlog } = totals;
+  const areCounted = !data.unavailable_queues;
+  const unknownNote = areCounted ? undefined : 'unknown';
   const lostRate = rateOf(stats, 'drop_unroutable') ?? 0;
-  const delayed = messages! - ready! - unacked!;
+  const delayed = messages - ready - unacked;
   return (
     <Page>
       <Heading title="Overview" note={`Warren ${data.product_version}`}>
@@ -65,15 +69,17 @@ export function OverviewPage() {
       <section class="figures" aria-label="Now">
         <Figure
           label="Ready"
-          value={count(totals.messages_backlog)}
+          value={count(areCounted ? backlog : UNKNOWN)}
+          note={unknownNote}
           href={href(['queues'], { only: 'type!=stream', sort: 'messages_ready', desc: '1' })}
         />
         <Figure
           label="Unacknowledged"
-          value={count(unacked)}
+          value={count(areCounted ? unacked : UNKNOWN)}
+          note={unknownNote}
           href={href(['queues'], { sort: 'messages_unacknowledged', desc: '1' })}
         />
-        {delayed > 0 && (
+        {areCounted && delayed > 0 && (
           <Figure label="Delayed" value={count(delayed)} href={href(['queues'], { only: 'messages_resting>0' })} />
         )}
         <Figure label="Published" value={perSecond(rateOf(stats, 'publish'))} />
@@ -116,13 +122,20 @@ function LongestQueues() {
   const { data, error } = usePolled(path);
   // The node keeps the order for some seconds, but returns current numbers.
   const rows = data?.items
-    .filter(({ messages = 0 }) => messages > 0)
-    .sort(({ messages: a = 0 }, { messages: b = 0 }) => b - a);
+    .flatMap(row => {
+      const messages = amountOf(row, 'messages');
+      return isSome(messages) ? [{ ...row, messages, consumers: amountOf(row, 'consumers') } as const] : [];
+    })
+    .sort((a, b) => b.messages - a.messages);
   return (
     <section class="panel">
       <h2>Longest queues</h2>
       {rows === undefined && <Waiting error={error} />}
-      {rows?.length === 0 && <p class="empty">Every queue is empty.</p>}
+      <IfAllAnswer>
+        {rows?.length === 0 && data?.items.every(row => amountOf(row, 'messages') === 0) && (
+          <p class="empty">Every queue is empty.</p>
+        )}
+      </IfAllAnswer>
       {rows !== undefined && rows.length > 0 && (
         <table class="plain">
           <thead>

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
-import type { QueueDetails } from '../../../src/http-api/queues.ts';
 import { useAccess } from '../lib/access.ts';
 import { at } from '../lib/api.ts';
 import { now } from '../lib/clock.ts';
+import { amountOf, availableIn, isSome, type QueueDetails } from '../lib/counts.ts';
 import { bytes, count, duration, nodeName, perSecond } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { go, href, useRoute } from '../lib/route.ts';
@@ -12,6 +12,7 @@ import { PeriodChoice, periodQuery, usePeriod } from '../parts/period.tsx';
 import { Figure, Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { Tabs } from '../parts/tabs.tsx';
 import { Tasks } from '../parts/tasks.tsx';
+import { Unavailable } from '../parts/uncounted.tsx';
 import { Failures } from './failed/failures.tsx';
 import { AttemptChart } from './jobs/attempts.tsx';
 import { useWorkQueue } from './jobs/work-queue.ts';
@@ -55,6 +56,8 @@ type Opened = 'publish' | 'move' | 'redrive' | 'purge' | 'delete' | 'rate';
 export function QueuePage({ vhost, name }: QueueProps) {
   const { query } = useRoute();
   const [opened, setOpened] = useState<Opened | undefined>();
+  /** The number of actions that have changed the messages, which the lists follow. */
+  const [turn, setTurn] = useState(0);
   const may = useAccess(vhost, name);
   const mayPublish = useAccess(vhost, 'amq.default').write;
   const period = usePeriod(HISTORY_SECONDS);
@@ -78,7 +81,11 @@ export function QueuePage({ vhost, name }: QueueProps) {
     );
   }
   const isStream = queue.type === 'stream';
-  const dialog = { queue, onClose: () => setOpened(undefined), onDone: reload };
+  const changed = (): void => {
+    setTurn(before => before + 1);
+    reload();
+  };
+  const dialog = { queue, onClose: () => setOpened(undefined), onDone: changed };
   const stats = queue.message_stats;
   const mayMove = !isStream && may.read && mayPublish;
   const isOpen = (tab: string): boolean => may.look || (tab !== 'messages' && tab !== 'history');
@@ -103,7 +110,7 @@ export function QueuePage({ vhost, name }: QueueProps) {
         <Heading title={<QueueTitle vhost={vhost} name={name} />} note={<QueueMarks queue={queue} />}>
           {mayMove &&
             hasFailed &&
-            (queue.messages_ready ?? 0) > 0 &&
+            isSome(amountOf(queue, 'messages_ready')) &&
             button('redrive', 'Send all back…', 'primary wide')}
           {work?.listed && may.look && failed !== undefined && failedJobs === undefined && (
             <a class="button" href={href(['jobs', vhost, name])}>
@@ -116,30 +123,25 @@ export function QueuePage({ vhost, name }: QueueProps) {
           <Menu title="More" items={items} />
         </Heading>
         <Outdated error={error} />
-        {queue.state === 'down' && (
-          <p class="problem">
-            The leader of this queue does not answer; the queue fails over to another node within seconds.{' '}
-            <a href={href(['nodes'])}>Nodes</a>
-          </p>
-        )}
+        {queue.state === 'down' && <Unavailable />}
         <section class={query.tab ? 'figures roomy' : 'figures'} aria-label="Now">
           {failedJobs === undefined ? (
-            <Figure label={isStream ? 'Stored' : 'Ready'} value={count(queue.messages_ready)} />
+            <Figure label={isStream ? 'Stored' : 'Ready'} value={count(amountOf(queue, 'messages_ready'))} />
           ) : (
             <JobFigures of={work} mayLook={may.look} />
           )}
-          {queue.messages_behind !== undefined && (
-            <Figure label="Available" value={count((queue.messages_ready ?? 0) - queue.messages_behind)} />
+          {queue.messages_behind !== undefined && <Figure label="Available" value={count(availableIn(queue))} />}
+          {failedJobs === undefined && (
+            <Figure label="Unacknowledged" value={count(amountOf(queue, 'messages_unacknowledged'))} />
           )}
-          {failedJobs === undefined && <Figure label="Unacknowledged" value={count(queue.messages_unacknowledged)} />}
           {failedJobs === undefined && queue.messages_resting !== undefined && (
             <Figure label="Delayed" value={count(queue.messages_resting)} />
           )}
           {queue.waiting_since !== undefined && (
             <Figure label="Oldest message" value={duration(now() - Date.parse(queue.waiting_since))} />
           )}
-          <Figure label="Size" value={bytes(queue.message_bytes)} />
-          <Figure label="Consumers" value={count(queue.consumers)} />
+          <Figure label="Size" value={bytes(amountOf(queue, 'message_bytes'))} />
+          <Figure label="Consumers" value={count(amountOf(queue, 'consumers'))} />
           <Figure label="Published" value={perSecond(rateOf(stats, 'publish'))} />
           <Figure label="Delivered" value={perSecond(rateOf(stats, 'deliver_get'))} />
           <Figure label="Acknowledged" value={perSecond(rateOf(stats, 'ack'))} />
@@ -162,7 +164,7 @@ export function QueuePage({ vhost, name }: QueueProps) {
             {queue.parts !== undefined && <Partitions parts={queue.parts} />}
             {'x-group-header' in queue.arguments && may.look && <LongestGroups vhost={vhost} name={name} />}
             {may.look && !isStream && <Releases vhost={vhost} name={name} mayChange={may.configure} />}
-            {may.look && (queue.messages_unacknowledged ?? 0) > 0 && (
+            {may.look && isSome(amountOf(queue, 'messages_unacknowledged')) && (
               <Leases vhost={vhost} name={name} mayChange={may.configure} />
             )}
             <Consumers of={queue} />
@@ -171,18 +173,20 @@ export function QueuePage({ vhost, name }: QueueProps) {
         )}
         {query.tab === 'messages' && searchOf(query) === undefined && hasFailed && (
           <section class="panel beside-list">
-            <Failures queue={queue} onMoved={reload} />
+            <Failures queue={queue} turn={turn} onMoved={changed} />
           </section>
         )}
         {query.tab === 'messages' && (
-          <Messages queue={queue} mayMove={mayMove} mayDelete={!isStream && may.read} onMoved={reload} />
+          <Messages queue={queue} turn={turn} mayMove={mayMove} mayDelete={!isStream && may.read} onMoved={reload} />
         )}
-        {query.tab === 'history' && <History queue={queue} mayReplay={may.read && mayPublish} onReplay={reload} />}
+        {query.tab === 'history' && (
+          <History queue={queue} turn={turn} mayReplay={may.read && mayPublish} onReplay={changed} />
+        )}
         {query.tab === 'settings' && <Settings queue={queue} />}
         {opened === 'publish' && <Publish vhost={vhost} exchange="" routingKey={name} {...dialog} />}
         {opened === 'move' && <MoveMessages {...dialog} />}
         {opened === 'redrive' && <RedriveMessages {...dialog} />}
-        {opened === 'rate' && <SetRate {...dialog} />}
+        {opened === 'rate' && <SetRate {...dialog} onDone={reload} />}
         {opened === 'purge' && <PurgeQueue {...dialog} />}
         {opened === 'delete' && <DeleteQueue {...dialog} />}
       </Page>

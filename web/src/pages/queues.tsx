@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
-import type { QueueRow } from '../../../src/http-api/queues.ts';
 import { useMayDeclare } from '../lib/access.ts';
 import { at } from '../lib/api.ts';
+import { amountOf, availableIn, type QueueRow } from '../lib/counts.ts';
 import { count, nodeName, plural } from '../lib/format.ts';
 import { href, refine, useRoute } from '../lib/route.ts';
 import { measured, rateOf } from '../lib/rows.ts';
@@ -12,6 +12,7 @@ import { useServerRows } from '../parts/server-rows.ts';
 import { Bytes, For, Heading, Mark, Outdated, Page, Rate, Waiting } from '../parts/small.tsx';
 import { type Column, Table } from '../parts/table.tsx';
 import { isForMany, Tasks } from '../parts/tasks.tsx';
+import { IfAllAnswer } from '../parts/uncounted.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 import { LimitLink } from './policies/limit-link.tsx';
 import { PolicyMarks } from './policies/marks.tsx';
@@ -59,14 +60,14 @@ const columnsFor = (hasVhosts: boolean): readonly Column<QueueRow>[] => [
   ...(hasVhosts
     ? [{ title: 'Virtual host', sort: 'vhost', width: 110, from: 600, value: ({ vhost }: QueueRow) => vhost }]
     : []),
-  { title: 'Ready', sort: 'messages_ready', width: 80, isNumber: true, value: row => row.messages_ready },
+  { title: 'Ready', sort: 'messages_ready', width: 80, isNumber: true, value: row => amountOf(row, 'messages_ready') },
   {
     title: 'Unacked',
     sort: 'messages_unacknowledged',
     width: 80,
     isNumber: true,
     from: 320,
-    value: row => row.messages_unacknowledged,
+    value: row => amountOf(row, 'messages_unacknowledged'),
   },
   {
     title: 'Growth/s',
@@ -105,7 +106,14 @@ const columnsFor = (hasVhosts: boolean): readonly Column<QueueRow>[] => [
     value: ({ message_stats: stats }) => rateOf(stats, 'deliver_get'),
     cell: ({ message_stats: stats }) => <Rate of={rateOf(stats, 'deliver_get')} />,
   },
-  { title: 'Consumers', sort: 'consumers', width: 104, isNumber: true, from: 560, value: row => row.consumers },
+  {
+    title: 'Consumers',
+    sort: 'consumers',
+    width: 104,
+    isNumber: true,
+    from: 560,
+    value: row => amountOf(row, 'consumers'),
+  },
   { title: 'Type', sort: 'type', width: 80, isExtra: true, value: ({ type }) => type },
   {
     title: 'Size',
@@ -114,8 +122,8 @@ const columnsFor = (hasVhosts: boolean): readonly Column<QueueRow>[] => [
     width: 80,
     isNumber: true,
     isExtra: true,
-    value: row => row.message_bytes,
-    cell: row => <Bytes of={row.message_bytes} />,
+    value: row => amountOf(row, 'message_bytes'),
+    cell: row => <Bytes of={amountOf(row, 'message_bytes')} />,
   },
   { title: 'Policy', sort: 'policy', width: 120, isExtra: true, value: ({ policy }) => policy },
   { title: 'Leader', sort: 'node', width: 110, isExtra: true, value: ({ node }) => node && nodeName(node) },
@@ -129,7 +137,7 @@ const columnsFor = (hasVhosts: boolean): readonly Column<QueueRow>[] => [
 
 /** Labels for properties that few queues have. */
 function About({ of: row }: { readonly of: QueueRow }) {
-  const { type, state, durable, exclusive, messages_ready: ready = 0, messages_resting: delayed = 0 } = row;
+  const { type, state, durable, exclusive, messages_resting: delayed = 0 } = row;
   return (
     <>
       {state === 'down' && <Mark kind="bad">unavailable</Mark>}
@@ -137,7 +145,7 @@ function About({ of: row }: { readonly of: QueueRow }) {
       {row.circuit_open_since !== undefined && <Mark kind="warning">circuit open</Mark>}
       {row.has_dead_letters && <Mark kind="bad">dead letters</Mark>}
       {type === 'stream' && <Mark>stream</Mark>}
-      {row.messages_behind !== undefined && <Mark>{count(ready - row.messages_behind)} available</Mark>}
+      {row.messages_behind !== undefined && <Mark>{count(availableIn(row))} available</Mark>}
       {delayed > 0 && <Mark>{count(delayed)} delayed</Mark>}
       {!durable && <Mark>transient</Mark>}
       {exclusive && <Mark>exclusive</Mark>}
@@ -191,7 +199,9 @@ export function QueuesPage() {
         selection={mayDeclare ? selection : undefined}
         empty={
           where !== '' ? (
-            <p>No queue {name !== '' && `with “${name}” in its name `}matches this selection.</p>
+            <IfAllAnswer>
+              <p>No queue {name !== '' && `with “${name}” in its name `}matches this selection.</p>
+            </IfAllAnswer>
           ) : name !== '' ? (
             <NothingFound what="queue" filter={name} />
           ) : (

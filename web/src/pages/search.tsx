@@ -6,6 +6,7 @@ import { count, dateTime, plural } from '../lib/format.ts';
 import { href, refine, useRoute } from '../lib/route.ts';
 import { Heading, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
+import { jobAddress } from './job/address.ts';
 import { MessageStates } from './message-states.tsx';
 import type { Found } from './queue/found.ts';
 import { useFoundMessages } from './queue/found-messages.ts';
@@ -114,7 +115,7 @@ function FoundEverywhere({ text, vhost }: { readonly text: string; readonly vhos
           {plural(silent, 'queue')} could not be searched: no answer from the leader.
         </p>
       )}
-      {isAll && messages.length === 0 && (
+      {isAll && messages.length === 0 && silent === 0 && (
         <p class="empty">
           No message contains “{text}”. Consumed messages can be found only in queues with a history, and in streams.
         </p>
@@ -188,17 +189,38 @@ function FoundInPlace({ of: { name: place, messages }, text }: PlaceProps) {
       </h2>
       <div class="messages">
         {shown.map(message => (
-          <MessageRow key={message.position} place={path} message={message} isKept={kind === 'past'} mayEdit={mayEdit}>
-            {mayMove && isFree(message) && message.died !== undefined && (
-              <SendThis
-                queue={{ vhost, name }}
-                message={message}
-                onDone={() => setSentBack([...sentBack, message.position])}
-              />
-            )}
-          </MessageRow>
+          <div class="with-job" key={message.position}>
+            <MessageRow place={path} message={message} isKept={kind === 'past'} mayEdit={mayEdit}>
+              {mayMove && isFree(message) && message.died !== undefined && (
+                <SendThis
+                  queue={{ vhost, name }}
+                  message={message}
+                  onDone={() => setSentBack([...sentBack, message.position])}
+                />
+              )}
+            </MessageRow>
+            <JobLink of={message} />
+          </div>
         ))}
       </div>
     </section>
+  );
+}
+
+/** The page of a message's job. A dead letter is a job of the queue in which it failed. Undefined if nothing identifies the job. */
+function jobPageOf(message: FoundMessage): string | undefined {
+  const { vhost, queue, died, job_id: id } = message;
+  // A past message may be one of a stream, and a delayed one is in no queue yet.
+  if (message.in === 'past' || queue === undefined) return id && href(['search', vhost, id]);
+  const failedIn = message.in === 'failed' ? died?.queue : undefined;
+  return jobAddress({ vhost, name: failedIn ?? queue }, message, failedIn === undefined ? 'waiting' : 'failed');
+}
+
+function JobLink({ of: message }: { readonly of: FoundMessage }) {
+  const address = jobPageOf(message);
+  return address === undefined ? null : (
+    <a href={address} aria-label={`Open job ${message.job_id ?? `at position ${message.position}`}`}>
+      Open job
+    </a>
   );
 }

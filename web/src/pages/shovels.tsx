@@ -8,7 +8,7 @@ import { CsvButton } from '../parts/csv-button.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
 import { AreaField, ChoiceField, objectOf, TextField } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
-import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
+import { ActionsTitle, Count, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 import { ShovelButtons } from './shovels/buttons.tsx';
 import { definitionPath, isWebhook, useShovels, webhookHref } from './shovels/shovel.ts';
@@ -75,7 +75,7 @@ export function ShovelsPage() {
               {data.map(shovel => (
                 <tr key={`${shovel.vhost} ${shovel.name}`}>
                   <td>
-                    {shovel.name} {shovel.vhost !== '/' && <small>{shovel.vhost}</small>}
+                    <span class="whole">{shovel.name}</span> {shovel.vhost !== '/' && <small>{shovel.vhost}</small>}
                   </td>
                   <td>
                     {shovel.exact_state}
@@ -101,7 +101,7 @@ export function ShovelsPage() {
                     )}
                   </td>
                   <td class="number" data-title="Forwarded">
-                    {shovel.forwarded}
+                    <Count of={shovel.forwarded} />
                   </td>
                   <td class="number">{mayChange && <ShovelButtons shovel={shovel} reload={reload} />}</td>
                 </tr>

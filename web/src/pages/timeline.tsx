@@ -6,7 +6,7 @@ import { dateTime } from '../lib/format.ts';
 import { type Polled, usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
-import { JobActions, JobDetails } from './job/job-details.tsx';
+import { JobActions, JobDetails, LeftDeadLetters } from './job/job-details.tsx';
 import { useFoundMessages } from './queue/found-messages.ts';
 import { idOf, jobIdOf } from './queue/message.ts';
 import { useSettingValues } from './queue/setting-values.ts';
@@ -52,21 +52,28 @@ export function TimelinePage({ vhost, id }: JobProps) {
     <Page>
       <Heading title={title}>
         {message !== undefined && <JobActions status={status} message={message} onDone={done} />}
-        <CancelJob vhost={vhost} id={id} states={data?.states ?? []} onCancelled={reload} />
+        <CancelJob
+          vhost={vhost}
+          id={id}
+          states={data?.states ?? []}
+          hasMessage={search.hasMessage}
+          onCancelled={done}
+        />
       </Heading>
       <JobDetails status={status} message={message} />
+      {search.found.isAll && !search.hasMessage && <LeftDeadLetters status={status} />}
       <Workflow key={`${vhost} ${id}`} vhost={vhost} id={id} />
       <section class="panel" aria-label="Timeline">
         <h2>Timeline</h2>
         {data === undefined ? <Waiting error={error} /> : <Outdated error={error} />}
-        {data !== undefined && <Events vhost={vhost} search={search} {...data} />}
+        {data !== undefined && <Timeline vhost={vhost} search={search} {...data} />}
       </section>
     </Page>
   );
 }
 
 /** Searches all queues of a virtual host for the messages with a job's id. The search starts when `states` has been loaded. */
-function useCopies(vhost: string, id: string, states: readonly JobState[] | undefined) {
+export function useCopies(vhost: string, id: string, states: readonly JobState[] | undefined) {
   const { found, load, stop } = useFoundMessages<string, FoundMessage>((sought, after, count, signal) =>
     api('POST', at('warren/find/:vhost', vhost), { where: { '': sought }, after, count }, signal),
   );
@@ -78,20 +85,25 @@ function useCopies(vhost: string, id: string, states: readonly JobState[] | unde
     return stop;
   }, [stays]);
   const copies = found.messages?.filter(copy => idOf(copy) === jobIdOf(id)) ?? [];
-  return { found, copies, stop, again, more: () => void load(jobIdOf(id), found.next) };
+  // A search that has stopped early may have missed it.
+  const hasMessage =
+    found.messages !== undefined &&
+    (found.messages.some(copy => copy.in !== 'past') || !(found.isAll || found.isLooking));
+  return { found, copies, hasMessage, stop, again, more: () => void load(jobIdOf(id), found.next) };
 }
 
-/** Shows the recorded events of the job with this id, from all queues of the virtual host that the user may read. */
-export const Timeline = ({ id, ...props }: JobProps & JobStates) => (
-  <Events {...props} search={useCopies(props.vhost, id, props.states)} />
-);
-
-interface EventsProps extends JobStates {
+interface TimelineProps extends JobStates {
   readonly vhost: string;
   readonly search: ReturnType<typeof useCopies>;
 }
 
-function Events({ vhost, states, silent_queues: silent, search: { found, copies, stop, more } }: EventsProps) {
+/** Shows the recorded events of a job, from all queues of the virtual host that the user may read. */
+export function Timeline({
+  vhost,
+  states,
+  silent_queues: silent,
+  search: { found, copies, stop, more },
+}: TimelineProps) {
   const events = eventsOf(states, copies);
   return (
     <div class="timeline">
@@ -108,7 +120,7 @@ function Events({ vhost, states, silent_queues: silent, search: { found, copies,
           </button>
         </p>
       )}
-      {found.isAll && events.length === 0 && (
+      {found.isAll && events.length === 0 && silent === undefined && (
         <p class="empty">
           No queue that you may read has a record of this id. To record jobs, give their queue an <PolicyLink /> with{' '}
           <code>track: 7D</code> and <code>history-max-age: 7D</code>.

@@ -1,6 +1,7 @@
 import { useRef, useState } from 'preact/hooks';
-import type { FindingRow, Topology, TopologyNode } from '../../../src/http-api/topology.ts';
+import type { FindingRow } from '../../../src/http-api/topology.ts';
 import { at } from '../lib/api.ts';
+import { amountOf, type Topology, type TopologyNode, UNKNOWN } from '../lib/counts.ts';
 import { count, plural, rate } from '../lib/format.ts';
 import { EVERY_MS, usePolled } from '../lib/polled.ts';
 import { go, href, refine, useRoute } from '../lib/route.ts';
@@ -8,6 +9,7 @@ import { exchangeHref } from '../parts/bindings.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { nameQuery } from '../parts/server-rows.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
+import { IfAllAnswer } from '../parts/uncounted.tsx';
 import { useChosenVhost, useVhosts } from '../parts/vhosts.tsx';
 import { expressionOf } from './topology/expression.ts';
 import { TopologyMap } from './topology/map.tsx';
@@ -106,11 +108,14 @@ const sizeOf = ({ nodes, left_out: leftOut }: Topology): number =>
 
 const LISTS = { queue: 'queues', exchange: 'exchanges', cluster: 'clusters' } as const;
 
-function summaryOf({ kind, type, messages, consumers, publish_rate: into, deliver_rate: out }: TopologyNode): string {
+function summaryOf(node: TopologyNode): string {
+  const { kind, type } = node;
   if (kind === 'cluster') return 'another cluster, connected by federation';
   if (kind === 'exchange') return `exchange of type ${type}`;
-  const counts = `${plural(messages ?? 0, 'message')}, ${plural(consumers ?? 0, 'consumer')}`;
-  return `${counts}; ${rate(into)}/s in, ${rate(out)}/s out`;
+  const messages = amountOf(node, 'messages');
+  if (messages === UNKNOWN) return 'unavailable, so its numbers are unknown';
+  const counts = `${plural(messages, 'message')}, ${plural(amountOf(node, 'consumers'), 'consumer')}`;
+  return `${counts}; ${rate(amountOf(node, 'publish_rate'))}/s in, ${rate(amountOf(node, 'deliver_rate'))}/s out`;
 }
 
 /** The address of the page about the node, or of the list of links. */
@@ -188,9 +193,11 @@ const Findings = ({ findings }: FindingsProps) => (
   <section>
     <h2>Problems</h2>
     {findings === undefined && <Waiting error={undefined} />}
-    {findings?.length === 0 && (
-      <p class="note">None: no queue fills up without a consumer, and every route ends in a queue.</p>
-    )}
+    <IfAllAnswer>
+      {findings?.length === 0 && (
+        <p class="note">None: no queue fills up without a consumer, and every route ends in a queue.</p>
+      )}
+    </IfAllAnswer>
     <ul class="findings">
       {findings?.map(({ vhost, kind, text, about }) => (
         <li key={`${vhost} ${kind} ${about.kind} ${about.name} ${text}`}>

@@ -2,20 +2,17 @@ import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { ApiError } from '../lib/api.ts';
 import { now } from '../lib/clock.ts';
+import type { Amount } from '../lib/counts.ts';
 import { bytes, capitalized, count, duration, rate } from '../lib/format.ts';
 
+const lookOf = (value: Amount | undefined): string => (typeof value === 'number' && value !== 0 ? '' : 'nothing');
+
 /** A number in a table. 0 is grey, so that other numbers stand out. */
-export const Count = ({ of }: { readonly of: number | undefined }) => (
-  <span class={of ? '' : 'nothing'}>{count(of)}</span>
-);
+export const Count = ({ of }: { readonly of: Amount | undefined }) => <span class={lookOf(of)}>{count(of)}</span>;
 
-export const Rate = ({ of }: { readonly of: number | undefined }) => (
-  <span class={of ? '' : 'nothing'}>{rate(of)}</span>
-);
+export const Rate = ({ of }: { readonly of: Amount | undefined }) => <span class={lookOf(of)}>{rate(of)}</span>;
 
-export const Bytes = ({ of }: { readonly of: number | undefined }) => (
-  <span class={of ? '' : 'nothing'}>{bytes(of)}</span>
-);
+export const Bytes = ({ of }: { readonly of: Amount | undefined }) => <span class={lookOf(of)}>{bytes(of)}</span>;
 
 /** The time of the data in a list. Ages are counted until then, because older messages may have left since. Undefined: now. */
 export const AsOf = createContext<number | undefined>(undefined);

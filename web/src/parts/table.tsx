@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { columnsIn, leastWidth, widthsIn } from '../lib/columns.ts';
+import { UNKNOWN } from '../lib/counts.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { dateTime } from '../lib/format.ts';
 import { useTurnedColumns } from './column-choice.tsx';
@@ -24,7 +25,7 @@ export interface Column<Row> extends CsvColumn<Row> {
 function shownIn<Row>({ cell, value }: Column<Row>, row: Row): ComponentChildren {
   if (cell !== undefined) return cell(row);
   const plain = value?.(row);
-  if (typeof plain === 'number') return <Count of={plain} />;
+  if (typeof plain === 'number' || plain === UNKNOWN) return <Count of={plain} />;
   return plain instanceof Date ? dateTime(plain.getTime()) : <span title={plain ?? ''}>{plain}</span>;
 }
 

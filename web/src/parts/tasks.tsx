@@ -3,9 +3,9 @@ import { filterTexts } from '../../../src/http-api/dry-runs.ts';
 import type { PathTo } from '../../../src/http-api/paths.ts';
 import type { Task, TaskSearch } from '../../../src/http-api/services.ts';
 import { useAccess } from '../lib/access.ts';
-import { api, at } from '../lib/api.ts';
+import { ApiError, api, at, textOf } from '../lib/api.ts';
 import { now } from '../lib/clock.ts';
-import { ago, count, dateTime, nodeName, plural } from '../lib/format.ts';
+import { ago, capitalized, count, dateTime, nodeName, plural } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
 import { useUser } from '../lib/user.ts';
@@ -19,6 +19,8 @@ const LATEST_MS = 10 * 60_000;
 const SOON_MS = 3_000;
 const LOOK_MS = 150;
 const IDLE_EVERY_MS = 5_000;
+/** The time without an answer after which the result of a task counts as unknown. A failover takes less. */
+const SILENT_MS = 15_000;
 
 /** The lists of tasks on the page, which are refreshed when a task begins. */
 const lists = new Set<() => void>();
@@ -32,26 +34,35 @@ export async function startTask(path: PathTo<'POST', Task>, order: object): Prom
 
 const isOver = ({ ended_at: endedAt }: Task): boolean => endedAt !== undefined;
 
-/**
- * Shows the result of a task when it ends, while the web UI is open. A short task is deleted afterwards, because no other user can have seen
- * it. Returns undefined if the result is unknown.
- */
-export async function reported({ id }: Task, did: string, what = 'message'): Promise<Task | undefined> {
-  const path = at('warren/jobs/:id', id);
-  try {
-    for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
-      const isSoon = waitedMs < SOON_MS;
-      await new Promise(resolve => setTimeout(resolve, isSoon ? LOOK_MS : EVERY_MS));
-      const task = await api('GET', path);
-      if (!isOver(task)) continue;
-      tell(task, did, what);
-      if (isSoon && isClean(task) && task.notes === undefined) await api('DELETE', path);
-      for (const look of lists) look();
-      return task;
+/** Waits for the end of a task, while the web UI is open. If the node cannot tell for a while, says so, and returns undefined. */
+export async function ended({ id }: Task): Promise<Task | undefined> {
+  const beganMs = Date.now();
+  for (let heardMs = beganMs; ;) {
+    await new Promise(resolve => setTimeout(resolve, Date.now() - beganMs < SOON_MS ? LOOK_MS : EVERY_MS));
+    try {
+      const task = await api('GET', at('warren/jobs/:id', id));
+      heardMs = Date.now();
+      if (isOver(task)) return task;
+    } catch (error) {
+      const isGone = error instanceof ApiError && error.status === 404;
+      if (!isGone && Date.now() - heardMs < SILENT_MS) continue;
+      complain(new Error(`The operation has started, but its result is unknown. ${capitalized(textOf(error))}`));
+      return undefined;
     }
-  } catch {
-    return undefined;
   }
+}
+
+/** Like `ended`, and shows the result. A short task is deleted afterwards, because no other user can have seen it. */
+export async function reported(started: Task, did: string, what = 'message'): Promise<Task | undefined> {
+  const beganMs = Date.now();
+  const task = await ended(started);
+  if (task === undefined) return undefined;
+  tell(task, did, what);
+  // A task that cannot be deleted stays in the list, where the user can dismiss it.
+  if (Date.now() - beganMs < SOON_MS && isClean(task) && task.notes === undefined)
+    await api('DELETE', at('warren/jobs/:id', task.id)).catch(() => {});
+  for (const look of lists) look();
+  return task;
 }
 
 const isClean = ({ reason, remarks }: Task): boolean => reason === undefined && remarks.length === 0;

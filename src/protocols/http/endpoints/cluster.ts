@@ -65,6 +65,7 @@ const overview = action('management', async (call: Call) => {
       pastOf(call, 'msg_rates', CHURN_RATES, numbers),
     ),
     ...(seesAll(call) ? totalsOfCluster(call, state) : await totalsInSight(call)),
+    ...(state.messages === undefined && { unavailable_queues: true }),
     object_totals: await objectTotals(call, state),
     statistics_db_event_queue: 0,
     ...(caller.has('monitoring') ? { node: rabbitName(nodeName), ...listeners(state) } : {}),

@@ -154,6 +154,21 @@ describe('a picture of thousands of queues', () => {
     };
   };
 
+  it('has no sum for queues of which one has no leader', async () => {
+    const queues = Array.from({ length: 200 }, (_, i) => ({ name: `customer.${i}`, arguments: {} }));
+    const rowOf = (record: QueueRecord) => ({
+      record,
+      counts: record.name === 'customer.7' ? undefined : counts,
+      leader: '',
+    });
+    const request = { vhost: '/', around: undefined, depth: 9 };
+    const found = await topologyGraph(await gatewayWith({ queues }), request, {
+      queueRows: async () => rowOf,
+      nextTurn,
+    });
+    expect(found!.nodes.map(({ members, messages }) => [members, messages])).toEqual([[200, undefined]]);
+  });
+
   it('has one node for those that differ in a number, also those with dead letters of their own', async () => {
     const names = Array.from({ length: 1_000 }, (_, i) => `customer.${i + 1}`);
     const gateway = await gatewayWith({

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { api, at } from '../../lib/api.ts';
+import { amountOf, UNKNOWN } from '../../lib/counts.ts';
 import { namesText, plural } from '../../lib/format.ts';
 import { useCurrent } from '../../lib/polled.ts';
 import { isAdministrator, useUser } from '../../lib/user.ts';
@@ -47,9 +48,10 @@ export function CloseConnection({ name, client, onDone, onClose }: CloseProps) {
   const { held = 0, queues = [], exclusive = [] } = holdings ?? {};
   const [isTicked, setSuspended] = useState<boolean | undefined>();
   const isSuspended = isTicked ?? (maySuspend && held > 0);
-  const doomed = exclusive.map(({ name, messages }) =>
-    messages === undefined ? name : `${name} (${plural(messages, 'message')})`,
-  );
+  const doomed = exclusive.map(queue => {
+    const messages = amountOf(queue, 'messages');
+    return messages === UNKNOWN ? queue.name : `${queue.name} (${plural(messages, 'message')})`;
+  });
   const [minutes, setMinutes] = useState(SUSPENSION_MINUTES);
   const run = async (): Promise<void> => {
     // 0 ends an earlier suspension.

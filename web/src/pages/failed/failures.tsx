@@ -1,8 +1,10 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { NameInVhost } from '../../../../src/http-api/common.ts';
 import { useAccess } from '../../lib/access.ts';
+import { type Amount, amountOf, type QueueRow, UNKNOWN } from '../../lib/counts.ts';
 import { count, dateTime } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
+import { useTurn } from '../../parts/old-list.tsx';
 import { DIED } from '../../parts/searches.ts';
 import { ActionsTitle, Outdated, Waiting } from '../../parts/small.tsx';
 import { TASK_DIALOGS, TASK_TITLES, type TaskKind } from '../queue/message-tasks.tsx';
@@ -14,14 +16,19 @@ const FEW = 50_000;
 const SOON_MS = 5_000;
 const LATER_MS = 60_000;
 
-type Queue = NameInVhost & { readonly messages?: number | undefined };
+type Queue = Pick<QueueRow, 'vhost' | 'name' | 'messages'>;
 
 /** Loads the failed messages of a queue, grouped by failure reason. Loads the groups again when the queue's message count changes. */
-export function useReasons({ vhost, name, messages = 0 }: Queue, areRetrying = false) {
+export function useReasons(queue: Queue, areRetrying = false) {
+  const { vhost, name } = queue;
+  const messages = amountOf(queue, 'messages');
   /** `turn` counts the searches of the queue. `seen` is its number of messages at the last one. */
-  const [{ turn, seen }, setTurn] = useState({ turn: 0, seen: messages });
+  const [{ turn, seen }, setTurn] = useState<{ readonly turn: number; readonly seen: Amount }>({
+    turn: 0,
+    seen: messages,
+  });
   const { groups, looked, isLooking, error } = useFailureGroups(vhost, name, turn, areRetrying);
-  const now = useRef(messages);
+  const now = useRef<Amount>(messages);
   now.current = messages;
   const again = (): void => setTurn(before => ({ turn: before.turn + 1, seen: now.current }));
   const isOutdated = messages !== seen || error !== undefined;
@@ -34,10 +41,19 @@ export function useReasons({ vhost, name, messages = 0 }: Queue, areRetrying = f
   return { groups, looked, isLooking, error, again };
 }
 
+interface FailuresProps {
+  readonly queue: Queue;
+  /** The number of the user's actions elsewhere on the page. */
+  readonly turn?: number;
+  readonly onMoved: () => void;
+}
+
 /** Shows the failed messages of a queue, grouped by failure reason, with buttons that redrive or delete a whole group. */
-export function Failures({ queue, onMoved }: { readonly queue: Queue; readonly onMoved: () => void }) {
-  const { vhost, name, messages = 0 } = queue;
+export function Failures({ queue, turn = 0, onMoved }: FailuresProps) {
+  const { vhost, name } = queue;
+  const messages = amountOf(queue, 'messages');
   const { groups, looked, isLooking, error, again } = useReasons(queue);
+  useTurn(turn, again);
   const mayRead = useAccess(vhost, name).read;
   const mayPublish = useAccess(vhost, 'amq.default').write;
   const done = (): void => {
@@ -54,7 +70,7 @@ export function Failures({ queue, onMoved }: { readonly queue: Queue; readonly o
         <a href={href(['queues', vhost, name], { tab: 'messages' })}>{name}</a>
       </h2>
       <Outdated error={error} />
-      {looked < messages && (
+      {messages !== UNKNOWN && looked < messages && (
         <p role="status">
           {isLooking
             ? `${count(looked)} of ${count(messages)} messages searched…`
@@ -75,6 +91,7 @@ interface TableProps {
   readonly placeOf: (group: ReasonGroup) => string;
   /** True if the table is on a queue's "Jobs" page, where all groups come from one queue and one tab ("Failed" or "Retrying"). */
   readonly isOfJobs?: boolean;
+  /** Whether a group also lists reasons that each occur once. They mostly differ in ids. */
   readonly hasExactReasons?: boolean;
   readonly onDone: () => void;
 }
@@ -102,13 +119,17 @@ export function ReasonTable({ groups, hasExactReasons = true, onDone, ...props }
         </thead>
         <tbody>
           {groups
-            .flatMap(group => [{ group, isPart: false }, ...(hasExactReasons ? partsOf(group) : [])])
-            .map(({ group, isPart }) => (
+            .flatMap(group => {
+              const parts = hasExactReasons || isRepeated(group) ? partsOf(group) : [];
+              return [{ group, isPart: false, hasParts: parts.length > 0 }, ...parts];
+            })
+            .map(({ group, isPart, hasParts }) => (
               <Group
                 key={`${group.failed_in} ${group.failure} ${group.retried}`}
                 {...props}
                 group={group}
                 isPart={isPart}
+                hasParts={hasParts}
                 onOpen={kind => open(kind, group)}
               />
             ))}
@@ -123,35 +144,43 @@ export function ReasonTable({ groups, hasExactReasons = true, onDone, ...props }
 const isUniform = ({ example, reasons = [], messages, failure }: ReasonGroup): boolean =>
   example === undefined || !failure.includes('#') || messages === 1 || reasons[0]?.messages === messages;
 
+/** Whether several messages of a group have the very same reason. Its number is then no id, but a status code or the like. */
+export const isRepeated = ({ reasons = [] }: ReasonGroup): boolean => reasons.some(({ messages }) => messages > 1);
+
 /** Returns the sub-rows of a group: one for each of its most frequent failure reasons. Empty if all its messages have the same reason. */
-export function partsOf(group: ReasonGroup): readonly Pick<GroupProps, 'group' | 'isPart'>[] {
+export function partsOf(group: ReasonGroup): readonly Pick<GroupProps, 'group' | 'isPart' | 'hasParts'>[] {
   const { failed_in, retried, reasons = [] } = group;
-  return isUniform(group) ? [] : reasons.map(one => ({ group: { failed_in, retried, ...one }, isPart: true }));
+  return isUniform(group)
+    ? []
+    : reasons.map(one => ({ group: { failed_in, retried, ...one }, isPart: true, hasParts: false }));
 }
 
 interface GroupProps extends Pick<TableProps, 'offered' | 'placeOf' | 'isOfJobs'> {
   readonly group: ReasonGroup;
   /** Whether the row is an exact reason of the group above it. */
   readonly isPart: boolean;
+  /** Whether the rows below it have the exact reasons. */
+  readonly hasParts: boolean;
   readonly onOpen: (kind: TaskKind) => void;
 }
 
 const timeText = (time: number | undefined): string => (time === undefined ? '' : dateTime(time));
 
-function Group({ group, isPart, offered, placeOf, isOfJobs = false, onOpen }: GroupProps) {
+function Group({ group, isPart, hasParts, offered, placeOf, isOfJobs = false, onOpen }: GroupProps) {
   const { failure, example = failure, failed_in: failedIn, messages, first, last, retried } = group;
   const word = DIED[failure];
   // Whether the row gets a link and buttons. The catch-all group "Other reasons" (empty `failed_in`) gets none. Messages that wait for a
   // retry get them only on a "Jobs" page.
   const isWhole = (isOfJobs || !retried) && failedIn !== '';
-  const reason = word === undefined ? example || 'no reason given' : `${word} ${failedIn}`;
+  const said = hasParts ? failure.replaceAll('#', '…') : example;
+  const reason = word === undefined ? said || 'no reason given' : `${word} ${failedIn}`;
   return (
     <tr class={isPart ? 'exact-reason' : ''}>
       <td class="number">{count(messages)}</td>
       <td>
         {failedIn === '' && 'Other reasons'}
         {failedIn !== '' && (isWhole && failure !== '' ? <a href={placeOf(group)}>{reason}</a> : reason)}
-        {!isUniform(group) && <small> and similar</small>}
+        {!isUniform(group) && !hasParts && <small> and similar</small>}
         {failedIn !== '' && word === undefined && !isPart && !isOfJobs && <small> in {failedIn}</small>}
         {retried && !isOfJobs && <small>, will be retried</small>}
       </td>

@@ -59,6 +59,12 @@ export function JobDetails({ status, message }: DetailsProps) {
   );
 }
 
+/** Shown for a job whose dead letter was searched in vain. Its own queue still records it as failed. */
+export const LeftDeadLetters = ({ status }: Pick<DetailsProps, 'status'>) =>
+  status?.sent_to === undefined ? null : (
+    <p class="warning">This job is deleted, or was moved elsewhere: it is not in its dead-letter queue.</p>
+  );
+
 function Data({ of: message }: { readonly of: FoundMessage }) {
   const { vhost, queue, position, job_name: name, job_arguments: given } = message;
   const mayEdit = useAccess(vhost, queue!).read;
@@ -108,7 +114,7 @@ export function JobActions({
   status,
   message,
   onDone,
-}: DetailsProps & { readonly message: FoundMessage; readonly onDone: () => void }) {
+}: DetailsProps & { readonly message: FoundMessage; readonly onDone: (isDeleted: boolean) => void }) {
   const [opened, setOpened] = useState<TaskKind | undefined>();
   const queue = { vhost: message.vhost, name: message.queue! };
   const tab = message.in === 'past' ? 'done' : (stateOf(undefined, message) as JobTab);
@@ -126,7 +132,7 @@ export function JobActions({
         <Dialog
           queue={queue}
           wanted={{ chosen: [message], noun: 'job' }}
-          onDone={onDone}
+          onDone={gone => onDone(opened === 'delete' && Boolean(gone?.length))}
           onClose={() => setOpened(undefined)}
         />
       )}

@@ -8,6 +8,7 @@ import { href, useRoute } from '../../lib/route.ts';
 import { Heading, Mark, Outdated, Page, Waiting } from '../../parts/small.tsx';
 import { Tabs } from '../../parts/tabs.tsx';
 import { Tasks } from '../../parts/tasks.tsx';
+import { Unavailable } from '../../parts/uncounted.tsx';
 import { PauseButton } from '../queue/actions.tsx';
 import { Explanation } from '../queue/explanation.tsx';
 import { JobList } from './job-list.tsx';
@@ -51,6 +52,7 @@ export function QueueJobsPage({ vhost, name }: { readonly vhost: string; readonl
         {may.configure && <PauseButton queue={work} onDone={reload} />}
       </Heading>
       <Outdated error={error} />
+      {work.state === 'down' && <Unavailable />}
       {work.dead_letters_of !== undefined && (
         <p class="note">
           This dead-letter queue keeps the failed jobs of{' '}

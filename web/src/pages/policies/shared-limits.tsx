@@ -1,12 +1,14 @@
 import { useState } from 'preact/hooks';
 import type { SharedLimit } from '../../../../src/http-api/settings.ts';
 import { api, at } from '../../lib/api.ts';
+import { UNKNOWN } from '../../lib/counts.ts';
 import { count } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
 import { mayWritePolicies, useUser } from '../../lib/user.ts';
 import { Removal } from '../../parts/removal.tsx';
 import { ActionsTitle, Count, Outdated, Waiting } from '../../parts/small.tsx';
+import { useAllAnswer } from '../../parts/uncounted.tsx';
 import { useChosenVhost } from '../../parts/vhosts.tsx';
 import { EditSharedLimit, limitBody, limitPath } from './edit-shared-limit.tsx';
 
@@ -19,6 +21,7 @@ export function SharedLimits() {
   const vhost = useChosenVhost();
   const path = vhost === '' ? 'warren/shared-limits' : at('warren/shared-limits/:vhost', vhost);
   const { data, error, reload } = usePolled(path);
+  const allAnswer = useAllAnswer();
   const [isAdding, setAdding] = useState(false);
   return (
     <section class="panel" aria-label="Shared limits">
@@ -58,11 +61,11 @@ export function SharedLimits() {
                   {limit.per_second === null ? <span class="nothing">no limit</span> : `at most ${limit.per_second}`}
                 </td>
                 <td class="number" data-title="In flight">
-                  {count(limit.running)}
+                  {count(allAnswer ? limit.running : UNKNOWN)}
                   {limit.at_once !== null && ` of ${count(limit.at_once)}`}
                 </td>
                 <td class="number" data-title="Consumers">
-                  <Count of={limit.workers} />
+                  <Count of={allAnswer ? limit.workers : UNKNOWN} />
                 </td>
                 <td class="number">{mayChange && <Buttons limit={limit} reload={reload} />}</td>
               </tr>

@@ -1,12 +1,12 @@
 import { useState } from 'preact/hooks';
-import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
+import type { QueueRow } from '../../lib/counts.ts';
 import { plural } from '../../lib/format.ts';
 import { go } from '../../lib/route.ts';
 import { BoundedDialog } from '../../parts/bounded.tsx';
 import { TextField } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
-import { startTask } from '../../parts/tasks.tsx';
+import { ended, startTask } from '../../parts/tasks.tsx';
 import { boundOf, DryRunResult, useDryRun } from './dry-run.tsx';
 import { useQueueNames } from './queue-names.ts';
 import { Clearing, isInUse, useClearing } from './use.tsx';
@@ -107,8 +107,8 @@ export function MoveMessages({ queue: { vhost, name }, onClose, onDone }: Action
   const all = `all ${dry.isAll ? plural(found, 'message') : 'messages'}`;
   const run = async (): Promise<void> => {
     const bound = boundOf(dry, number === '' ? undefined : Number(number));
-    await startTask(at('warren/queues/:vhost/:queue/move', vhost, name), { to, ...bound, wait: false });
-    onDone();
+    const task = await startTask(at('warren/queues/:vhost/:queue/move', vhost, name), { to, ...bound, wait: false });
+    void ended(task).then(onDone);
   };
   return (
     <BoundedDialog

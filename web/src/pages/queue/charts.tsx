@@ -1,5 +1,5 @@
 import { useMemo } from 'preact/hooks';
-import type { QueueRow } from '../../../../src/http-api/queues.ts';
+import type { QueueRow } from '../../lib/counts.ts';
 import { count, rate, runtime } from '../../lib/format.ts';
 import { jobTimes, sampledLines } from '../../lib/sampled-lines.ts';
 import { Chart } from '../../parts/chart.tsx';

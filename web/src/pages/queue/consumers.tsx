@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { ConsumerRow, HolderRow } from '../../../../src/http-api/clients.ts';
-import type { QueueDetails } from '../../../../src/http-api/queues.ts';
+import type { QueueDetails } from '../../lib/counts.ts';
 import { href } from '../../lib/route.ts';
 import { isAdministrator, useUser } from '../../lib/user.ts';
 import { lagColumns } from '../../parts/lag-columns.ts';
@@ -99,7 +99,9 @@ export function Consumers({ of: queue }: { readonly of: QueueDetails }) {
         rows={listed(takers)}
         keyOf={row => `${row.channel_details.name} ${row.consumer_tag ?? ''}`}
         heightMax={HEIGHT_MAX}
-        empty={<p>This queue has no consumers.</p>}
+        empty={
+          <p>{queue.state === 'down' ? 'Unknown while the queue is unavailable.' : 'This queue has no consumers.'}</p>
+        }
       />
       {closing !== undefined && (
         <CloseConnection

@@ -1,18 +1,19 @@
 import { doubtTexts } from '../../../../src/http-api/doubts.ts';
+import type { Amount } from '../../lib/counts.ts';
 import { Warnings } from '../../parts/small.tsx';
 import { type Found, statusOf } from './found.ts';
 
 interface StatusProps {
   readonly of: Found;
   /** The number of messages in the queue. */
-  readonly total: number | undefined;
+  readonly total: Amount;
   /** Whether there is a search; otherwise all messages are shown. */
   readonly isSearch: boolean;
   readonly onStop: () => void;
 }
 
 /** The numbers of found messages and of those that are not searched yet. */
-export function FoundStatus({ of, total = 0, isSearch, onStop }: StatusProps) {
+export function FoundStatus({ of, total, isSearch, onStop }: StatusProps) {
   return (
     <>
       <p role="status">

@@ -1,5 +1,6 @@
 import type { Doubts } from '../../../../src/http-api/doubts.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
+import { type Amount, UNKNOWN } from '../../lib/counts.ts';
 import { count } from '../../lib/format.ts';
 
 /** The position at which a list of messages continues. In a history, it is a number. */
@@ -23,11 +24,12 @@ export interface Found<Row extends Message = Message> {
 /** Says how many messages were found, and how many of `total` were searched. */
 export function statusOf(
   { messages, looked, isAll, isLooking }: Omit<Found, 'next' | 'error'>,
-  total: number,
+  total: Amount,
   isSearch: boolean,
 ): string {
   const found = messages?.length ?? 0;
   if (isAll) return `${count(found)} found among ${count(looked)}.`;
+  if (total === UNKNOWN) return `${count(found)} found so far, ${count(looked)} searched${isLooking ? '…' : '.'}`;
   // New messages may have arrived since the count.
   const all = Math.max(total, looked);
   if (isLooking) return `${count(found)} found so far, ${count(looked)} of ${count(all)} searched…`;

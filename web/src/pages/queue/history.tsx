@@ -1,12 +1,13 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { useAccess } from '../../lib/access.ts';
 import { api, at } from '../../lib/api.ts';
+import { amountOf, type QueueRow, UNKNOWN } from '../../lib/counts.ts';
 import { count } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
 import { isNarrow } from '../../lib/screen.ts';
 import { Tick } from '../../parts/fields.tsx';
+import { OldList, useListAge, useTurn } from '../../parts/old-list.tsx';
 import { Waiting } from '../../parts/small.tsx';
 import { useFoundMessages } from './found-messages.ts';
 import { FoundStatus, MoreButton } from './found-status.tsx';
@@ -18,12 +19,14 @@ import { cameQuery, TimeLine } from './time-line.tsx';
 
 interface HistoryProps {
   readonly queue: QueueRow;
+  /** The number of the user's actions on the page. */
+  readonly turn: number;
   readonly mayReplay: boolean;
   readonly onReplay: () => void;
 }
 
 /** All messages of the retention period, also acknowledged ones. */
-export function History({ queue, mayReplay, onReplay }: HistoryProps) {
+export function History({ queue, turn, mayReplay, onReplay }: HistoryProps) {
   const { vhost, name } = queue;
   const path = at('warren/queues/:vhost/:queue/history', vhost, name);
   const mayEdit = useAccess(vhost, name).read;
@@ -38,10 +41,21 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
     api('POST', path, { ...sought, after, count: wanted, newest_first: true }, signal),
   );
   const { messages, error } = found;
+  const age = useListAge({
+    polled: queue,
+    mark: String(queue.history?.messages ?? amountOf(queue, 'messages')),
+    isHeld: () => true,
+    renew: () => look(),
+  });
   const look = (): void => {
+    age.loaded();
     setChosen(new Set());
     void load(kept);
   };
+  useTurn(turn, () => {
+    age.acted();
+    look();
+  });
   const choose = (offset: number, isChosen: boolean): void => {
     const others = [...chosen].filter(one => one !== offset);
     setChosen(new Set(isChosen ? [...others, offset] : others));
@@ -90,7 +104,7 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
       </SearchForm>
       <FoundStatus
         of={found}
-        total={came?.parts.reduce((sum, part) => sum + part.count, 0)}
+        total={came?.parts.reduce((sum, part) => sum + part.count, 0) ?? UNKNOWN}
         isSearch={isSearch}
         onStop={stop}
       />
@@ -121,6 +135,7 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
         ))}
       </div>
       <MoreButton of={found} onClick={() => void load(kept, found.next)} />
+      {age.isOld && <OldList onRefresh={look} />}
       {isReplaying && (
         <ReplayMessages
           queue={queue}

@@ -48,11 +48,11 @@ async function run(
   how: object = {},
 ): Promise<void> {
   const task = await startTask(path, { ...(positions ? { positions } : choiceOf(wanted)), ...how });
-  const goneIn = (done = 0): readonly Message['position'][] | undefined => {
+  const goneIn = (done: number | undefined): readonly Message['position'][] | undefined => {
     if (done === 0) return [];
-    return done === positions?.length ? positions : undefined;
+    return done !== undefined && done === positions?.length ? positions : undefined;
   };
-  void reported(task, did, wanted.noun).then(end => end && onDone(goneIn(end.done)));
+  void reported(task, did, wanted.noun).then(end => onDone(goneIn(end?.done)));
 }
 
 export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskProps) {

@@ -1,12 +1,13 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Message, MessagePage } from '../../../../src/http-api/messages.ts';
-import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { useAccess } from '../../lib/access.ts';
 import { api, at } from '../../lib/api.ts';
+import { amountOf, type QueueRow } from '../../lib/counts.ts';
 import { plural } from '../../lib/format.ts';
 import { refine, useRoute } from '../../lib/route.ts';
 import { isNarrow } from '../../lib/screen.ts';
 import { Tick } from '../../parts/fields.tsx';
+import { OldList, useListAge, useTurn } from '../../parts/old-list.tsx';
 import type { Search } from '../../parts/searches.ts';
 import { Waiting } from '../../parts/small.tsx';
 import type { Place } from './found.ts';
@@ -19,7 +20,9 @@ import { SOUGHT_IN_QUEUE, searchOf } from './search-fields.ts';
 import { isFree, type Wanted } from './wanted.ts';
 
 interface MessagesProps {
-  readonly queue: Pick<QueueRow, 'vhost' | 'name' | 'messages' | 'messages_ready'>;
+  readonly queue: Pick<QueueRow, 'vhost' | 'name' | 'messages' | 'messages_ready' | 'message_bytes'>;
+  /** The number of the user's actions elsewhere on the page. */
+  readonly turn?: number;
   readonly mayMove: boolean;
   /** Whether the user may take messages out of the queue. */
   readonly mayDelete: boolean;
@@ -78,6 +81,7 @@ interface FoundProps extends MessagesProps {
 /** The matching messages of a queue, with actions for them. */
 export function FoundMessages({
   queue,
+  turn = 0,
   search: sought,
   typed,
   state,
@@ -93,10 +97,23 @@ export function FoundMessages({
   const { found, load, stop, drop } = useFoundMessages<Search>((...page) => pageOf(queue, ...page));
   const { messages, error } = found;
   const [chosen, setChosen] = useState<ReadonlySet<Message['position']>>(new Set());
+  const age = useListAge({
+    polled: queue,
+    mark: JSON.stringify([queue.messages, queue.messages_ready, queue.message_bytes]),
+    // Only an empty list is loaded again by itself: the user may be reading any other.
+    isHeld: () => search !== undefined || Boolean(messages?.length),
+    isLive: error !== undefined,
+    renew: () => look(),
+  });
   const look = (): void => {
+    age.loaded();
     setChosen(new Set());
     void load(search).then(onLooked);
   };
+  useTurn(turn, () => {
+    age.acted();
+    look();
+  });
   if (again !== undefined) again.current = look;
   useEffect(() => {
     look();
@@ -118,6 +135,7 @@ export function FoundMessages({
   const done = (gone: readonly Message['position'][] | undefined): void => {
     // The task may end after the user has left the page.
     if (!isShown.current) return;
+    age.acted();
     if (gone === undefined) look();
     else {
       // Messages that were not moved stay selected.
@@ -130,7 +148,9 @@ export function FoundMessages({
     state !== undefined ? {} : JSON.stringify(typed) === JSON.stringify(search) ? { search, found } : { search: typed };
   return (
     <>
-      {search !== undefined && <FoundStatus of={found} total={queue.messages} isSearch onStop={stop} />}
+      {search !== undefined && error === undefined && (
+        <FoundStatus of={found} total={amountOf(queue, 'messages')} isSearch onStop={stop} />
+      )}
       {free.length > 0 && mayDelete && (
         <WantedActions
           queue={queue}
@@ -142,7 +162,9 @@ export function FoundMessages({
         />
       )}
       {(messages === undefined || error !== undefined) && <Waiting error={error} />}
-      {search === undefined && messages?.length === 0 && <p class="empty">The queue is empty.</p>}
+      {search === undefined && messages?.length === 0 && error === undefined && found.next === undefined && (
+        <p class="empty">The queue is empty.</p>
+      )}
       <div class="messages">
         {messages?.map(message => (
           <div class="kept" key={message.position}>
@@ -169,6 +191,7 @@ export function FoundMessages({
         ))}
       </div>
       <MoreButton of={found} onClick={() => void load(search, found.next)} />
+      {age.isOld && <OldList onRefresh={look} />}
     </>
   );
 }

@@ -1,5 +1,6 @@
-import type { QueueNumber, QueueRow } from '../../../../src/http-api/queues.ts';
+import type { QueueNumber } from '../../../../src/http-api/queues.ts';
 import { now } from '../../lib/clock.ts';
+import type { QueueRow } from '../../lib/counts.ts';
 import { bytes, count, duration } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { Figure } from '../../parts/small.tsx';

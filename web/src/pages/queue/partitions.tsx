@@ -1,4 +1,4 @@
-import type { PartitionRow } from '../../../../src/http-api/queues.ts';
+import { amountOf, type PartitionRow } from '../../lib/counts.ts';
 import { nodeName } from '../../lib/format.ts';
 import { Count } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
@@ -9,12 +9,17 @@ const COLUMNS: readonly Column<PartitionRow>[] = [
   { title: 'Shard', width: 80, isNumber: true, cell: ({ shard }) => shard },
   { title: 'Leader', cell: ({ node }) => (node === undefined ? 'none' : nodeName(node)) },
   { title: 'State', width: 96, cell: ({ state }) => state },
-  { title: 'Ready', width: 96, isNumber: true, cell: partition => <Count of={partition.messages_ready} /> },
+  {
+    title: 'Ready',
+    width: 96,
+    isNumber: true,
+    cell: partition => <Count of={amountOf(partition, 'messages_ready')} />,
+  },
   {
     title: 'Unacknowledged',
     width: 130,
     isNumber: true,
-    cell: partition => <Count of={partition.messages_unacknowledged} />,
+    cell: partition => <Count of={amountOf(partition, 'messages_unacknowledged')} />,
   },
 ];
 

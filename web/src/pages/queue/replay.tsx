@@ -10,15 +10,15 @@ import {
 } from '../../../../src/http-api/dry-runs.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
 import type { Path } from '../../../../src/http-api/paths.ts';
-import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import type { Shown } from '../../../../src/http-api/services.ts';
 import { api, at } from '../../lib/api.ts';
+import { amountOf, isSome, type QueueRow } from '../../lib/counts.ts';
 import { count, dateTime, plural } from '../../lib/format.ts';
 import { BoundedDialog, useLook } from '../../parts/bounded.tsx';
 import { TextField, Tick } from '../../parts/fields.tsx';
 import { searchText } from '../../parts/searches.ts';
 import { Warnings } from '../../parts/small.tsx';
-import { startTask } from '../../parts/tasks.tsx';
+import { ended, startTask } from '../../parts/tasks.tsx';
 import { EXAMPLES, Examples } from './dry-run.tsx';
 import { useQueueNames } from './queue-names.ts';
 import type { Kept } from './search-fields.ts';
@@ -80,8 +80,7 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
   const run = async ({ shown }: Shown): Promise<void> => {
     const order = { to: to === '' ? undefined : to, rate: rate === '' ? undefined : Number(rate), shown };
     const states = areRiskyWanted ? { all_states: true } : risky > 0 && { without_states: RISKY_STATES };
-    await startTask(path, { ...kept, ...order, ...states });
-    onDone();
+    void ended(await startTask(path, { ...kept, ...order, ...states })).then(onDone);
   };
   const { offsets, since, until, states, without_polls: _, ...search } = kept;
   const times = [since && `since ${dateTime(since)}`, until && `until ${dateTime(until)}`];
@@ -116,10 +115,10 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
           onChange={setRiskyWanted}
         />
       )}
-      {isAll && found > 0 && !isStream && counts.states === undefined && (queue.messages ?? 0) > 0 && (
+      {isAll && found > 0 && !isStream && counts.states === undefined && isSome(amountOf(queue, 'messages')) && (
         <p class="warning">
-          The queue still has {plural(queue.messages!, 'message')}. Without x-track, it cannot leave them out, so they
-          may run twice.
+          The queue still has {plural(amountOf(queue, 'messages'), 'message')}. Without x-track, it cannot leave them
+          out, so they may run twice.
         </p>
       )}
       <p>Copies of the messages are published in order, each with the header x-replayed-from.</p>

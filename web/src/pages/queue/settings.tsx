@@ -1,5 +1,5 @@
-import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { at } from '../../lib/api.ts';
+import type { QueueRow } from '../../lib/counts.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
 import { Mark, Waiting } from '../../parts/small.tsx';

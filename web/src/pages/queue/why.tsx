@@ -1,7 +1,8 @@
 import { useContext } from 'preact/hooks';
 import type { HolderRow } from '../../../../src/http-api/clients.ts';
-import type { QueueConsumer, QueueDetails } from '../../../../src/http-api/queues.ts';
+import type { QueueConsumer } from '../../../../src/http-api/queues.ts';
 import { now } from '../../lib/clock.ts';
+import { amountOf, isSome, type QueueDetails } from '../../lib/counts.ts';
 import { count, duration, perSecond, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
 import { measured, rateOf } from '../../lib/rows.ts';
@@ -45,9 +46,9 @@ export function Why({ queue, onRate }: WhyProps) {
       <Reason queue={queue} onRate={onRate} />
       {queue.consumers_on_trial !== undefined && (
         <p class="warning">
-          The circuit is half-open for {count(queue.consumers_on_trial)} of {plural(queue.consumers ?? 0, 'consumer')}.
-          A consumer that fails while others succeed gets one probe at a time. The <a href={href([])}>overview</a> lists
-          the clients.
+          The circuit is half-open for {count(queue.consumers_on_trial)} of{' '}
+          {plural(amountOf(queue, 'consumers'), 'consumer')}. A consumer that fails while others succeed gets one probe
+          at a time. The <a href={href([])}>overview</a> lists the clients.
         </p>
       )}
       {resting.map(consumer => (
@@ -72,10 +73,11 @@ export const Suspension = ({ consumer }: { readonly consumer: QueueConsumer }) =
 );
 
 function Reason({ queue, onRate }: WhyProps) {
-  const { messages_ready: ready = 0, messages_behind: behind, consumers = 0, state } = queue;
+  const { messages_behind: behind, state } = queue;
+  const [ready, consumers] = [amountOf(queue, 'messages_ready'), amountOf(queue, 'consumers')] as const;
   const working = queue.consumer_details.filter(({ active }) => active);
   const [slowest] = working.toSorted((a, b) => heldMs(b) - heldMs(a));
-  if (ready > 0) {
+  if (isSome(ready)) {
     // `Explanation` names these reasons.
     if (state === 'paused' || behind === ready || consumers === 0 || queue.circuit_open_since !== undefined)
       return null;
@@ -124,13 +126,13 @@ function Full({ slowest, isOnly }: { readonly slowest: QueueConsumer; readonly i
 }
 
 function Growth({ of: queue }: { readonly of: QueueDetails }) {
-  const { messages_ready: ready, messages_details: growth, message_stats: stats } = queue;
+  const { messages_details: growth, message_stats: stats } = queue;
   const change = growth && measured(growth);
   if (change === undefined || change <= 0) return null;
   return (
     <p class="warning">
-      Backlog {count(ready)}, growing by {perSecond(change)} (in {perSecond(rateOf(stats, 'publish'))}, out{' '}
-      {perSecond(rateOf(stats, 'deliver_get'))}).
+      Backlog {count(amountOf(queue, 'messages_ready'))}, growing by {perSecond(change)} (in{' '}
+      {perSecond(rateOf(stats, 'publish'))}, out {perSecond(rateOf(stats, 'deliver_get'))}).
     </p>
   );
 }

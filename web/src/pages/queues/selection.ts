@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { Path } from '../../../../src/http-api/paths.ts';
-import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api } from '../../lib/api.ts';
+import type { QueueRow } from '../../lib/counts.ts';
 import { EVERY_MS, useRepeated } from '../../lib/polled.ts';
 import { complain } from '../../parts/notices.tsx';
 import { type ListQuery, pagePath, type ServerRows } from '../../parts/server-rows.ts';

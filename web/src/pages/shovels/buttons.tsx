@@ -39,7 +39,8 @@ function RemoveShovel({ shovel, onClose, onDone }: RemoveProps) {
       onClose={onClose}
     >
       <p>
-        It is {state}, and has moved {plural(forwarded ?? 0, 'message')}
+        It is {state}
+        {forwarded !== undefined && `, and has moved ${plural(forwarded, 'message')}`}
         {pending > 0 && `, with ${plural(pending, 'message')} in flight`}.{' '}
         {shovel.src_exchange === undefined
           ? 'Messages that it has not moved stay in the source.'

@@ -13,27 +13,31 @@ interface CancelProps {
   readonly vhost: string;
   readonly id: string;
   readonly states: readonly JobState[];
+  /** Whether a queue may still have a message of the job. The state of a failed job does not tell if its dead letter was deleted. */
+  readonly hasMessage?: boolean;
   readonly onCancelled: () => void;
 }
 
 /** Whether a worker can still get the job, at least after a redrive. */
-const mayRun = ({ state, cancelled, sent_to: target }: JobState): boolean =>
-  !cancelled && state !== 'cancelled' && (target !== undefined || isUnfinished(state));
+const mayRun = ({ state, cancelled, sent_to: target }: JobState, hasMessage: boolean): boolean =>
+  !cancelled && state !== 'cancelled' && ((target !== undefined && hasMessage) || isUnfinished(state));
 
 /**
  * One button for each queue, because jobs of different queues can have the same id. A user sees a state only with the permission to read
  * its queue, which also allows the cancellation.
  */
-export function CancelJob({ vhost, id, states, onCancelled }: CancelProps) {
+export function CancelJob({ vhost, id, states, hasMessage = false, onCancelled }: CancelProps) {
   const [asked, setAsked] = useState<JobState | undefined>();
   const jobs = states.filter(state => !state.dead_letter);
   return (
     <>
-      {jobs.filter(mayRun).map(job => (
-        <button key={job.queue} type="button" onClick={() => setAsked(job)}>
-          {jobs.length === 1 ? 'Cancel job…' : `Cancel job in ${job.queue}…`}
-        </button>
-      ))}
+      {jobs
+        .filter(job => mayRun(job, hasMessage))
+        .map(job => (
+          <button key={job.queue} type="button" onClick={() => setAsked(job)}>
+            {jobs.length === 1 ? 'Cancel job…' : `Cancel job in ${job.queue}…`}
+          </button>
+        ))}
       {asked !== undefined && (
         <CancelDialog
           vhost={vhost}
@@ -48,7 +52,7 @@ export function CancelJob({ vhost, id, states, onCancelled }: CancelProps) {
   );
 }
 
-interface DialogProps extends Omit<CancelProps, 'states'>, Pick<JobState, 'queue' | 'state'> {
+interface DialogProps extends Omit<CancelProps, 'states' | 'hasMessage'>, Pick<JobState, 'queue' | 'state'> {
   readonly onClose: () => void;
 }
 

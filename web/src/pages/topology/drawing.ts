@@ -1,5 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Topology } from '../../../../src/http-api/topology.ts';
+import type { Topology } from '../../lib/counts.ts';
 import type { Picture } from './graph.ts';
 
 interface Drawing {

@@ -1,5 +1,6 @@
 import { graphlib, layout } from '@dagrejs/dagre';
-import type { Topology, TopologyEdge } from '../../../../src/http-api/topology.ts';
+import type { TopologyEdge } from '../../../../src/http-api/topology.ts';
+import type { Topology } from '../../lib/counts.ts';
 import { type Group, type GroupedEdge, grouped } from './groups.ts';
 import { columnsOf, loopOf, type Placed, type Point, pathOf } from './ways.ts';
 

@@ -1,4 +1,5 @@
-import type { Topology, TopologyEdge, TopologyNode } from '../../../../src/http-api/topology.ts';
+import type { TopologyEdge } from '../../../../src/http-api/topology.ts';
+import type { Topology, TopologyNode } from '../../lib/counts.ts';
 
 /** Nodes with the same incoming edges and no outgoing ones. They are drawn as one block, so that hundreds of them are readable. */
 export interface Group {

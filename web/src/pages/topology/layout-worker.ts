@@ -1,4 +1,4 @@
-import type { Topology } from '../../../../src/http-api/topology.ts';
+import type { Topology } from '../../lib/counts.ts';
 import { drawn } from './graph.ts';
 
 addEventListener('message', ({ data }: MessageEvent<Topology>) => postMessage(drawn(data)));

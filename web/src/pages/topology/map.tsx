@@ -1,5 +1,6 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Topology, TopologyEdge, TopologyNode } from '../../../../src/http-api/topology.ts';
+import type { TopologyEdge } from '../../../../src/http-api/topology.ts';
+import { amountOf, isSome, type Topology, type TopologyNode, UNKNOWN } from '../../lib/counts.ts';
 import { count, plural, rate } from '../../lib/format.ts';
 import { useDrawing } from './drawing.ts';
 import { hasLabels, labelOf, type Picture, shortName } from './graph.ts';
@@ -94,7 +95,7 @@ export function TopologyMap({ topology: asked, subject: about, chosen: wanted, o
           ))}
           {picture.ways.map(({ edge, path, middle }, i) => {
             const isNear = near === undefined || edge.from === chosen || edge.ends.has(chosen!);
-            const isBusy = [...edge.ends].some(id => (nodes.get(id)?.publish_rate ?? 0) > 0);
+            const isBusy = [...edge.ends].some(id => nodes.has(id) && isSome(amountOf(nodes.get(id)!, 'publish_rate')));
             return (
               <g
                 key={`${edge.from} ${edge.to} ${i}`}
@@ -184,10 +185,13 @@ function spokenName(node: TopologyNode): string {
 }
 
 function numbersOf(node: TopologyNode): string {
-  const { kind, type, members = 1, messages = 0, publish_rate: into = 0, deliver_rate: out = 0 } = node;
+  const { kind, type, members = 1 } = node;
   if (kind !== 'queue') return members > 1 ? `${count(members)} similar · ${type}` : type;
-  if (members > 1) return `${count(members)} similar · ${count(messages)}`;
-  return [count(messages), ...(into > 0 || out > 0 ? [`${rate(into)}/s in`, `${rate(out)}/s out`] : [])].join(' · ');
+  const messages = amountOf(node, 'messages');
+  const length = messages === UNKNOWN ? 'unavailable' : count(messages);
+  if (members > 1) return `${count(members)} similar · ${length}`;
+  const [into, out] = [amountOf(node, 'publish_rate'), amountOf(node, 'deliver_rate')] as const;
+  return [length, ...(isSome(into) || isSome(out) ? [`${rate(into)}/s in`, `${rate(out)}/s out`] : [])].join(' · ');
 }
 
 function neighbours({ edges }: Topology, chosen: string | undefined): ReadonlySet<string> | undefined {
