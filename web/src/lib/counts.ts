@@ -3,8 +3,10 @@
 // replaces.
 
 import type { Page } from '../../../src/http-api/common.ts';
+import type { QueuedJobState } from '../../../src/http-api/job-states.ts';
 import type * as Queues from '../../../src/http-api/queues.ts';
 import type * as Topologies from '../../../src/http-api/topology.ts';
+import type * as Work from '../../../src/http-api/work-queues.ts';
 
 export const UNKNOWN = Symbol('unknown');
 export type Amount = number | typeof UNKNOWN;
@@ -15,6 +17,8 @@ type Counted =
   | 'messages_unacknowledged'
   | 'message_bytes'
   | 'consumers'
+  | 'workers'
+  | QueuedJobState
   | 'publish_rate'
   | 'deliver_rate';
 
@@ -23,11 +27,13 @@ type Guarded<Row> = { readonly [Field in keyof Row]: Field extends Counted ? unk
 export type QueueRow = Guarded<Queues.QueueRow>;
 export type QueueDetails = Guarded<Queues.QueueDetails>;
 export type PartitionRow = Guarded<Queues.PartitionRow>;
+export type WorkQueue = Guarded<Work.WorkQueue>;
+export type WorkQueueDetails = Guarded<Work.WorkQueueDetails>;
 export type TopologyNode = Guarded<Topologies.TopologyNode>;
 export type Topology = Omit<Topologies.Topology, 'nodes'> & { readonly nodes: readonly TopologyNode[] };
 
 /** An answer of the HTTP API as pages get it. */
-export type Shown<Answer> = Answer extends Queues.QueueRow
+export type Shown<Answer> = Answer extends Queues.QueueRow | Work.WorkQueue
   ? Guarded<Answer>
   : Answer extends Topologies.Topology
     ? Topology

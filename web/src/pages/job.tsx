@@ -3,10 +3,11 @@ import { at } from '../lib/api.ts';
 import { usePolled } from '../lib/polled.ts';
 import { href, useRoute } from '../lib/route.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
+import { Unavailable } from '../parts/uncounted.tsx';
 import { NO_ID } from './job/address.ts';
 import { JobBatch } from './job/job-batch.tsx';
-import { JobActions, JobDetails } from './job/job-details.tsx';
-import { type SoughtJob, useJobMessage } from './job/job-message.ts';
+import { JobActions, JobDetails, LeftDeadLetters } from './job/job-details.tsx';
+import { isOfLaterJob, type SoughtJob, useJobMessage } from './job/job-message.ts';
 import { useWorkQueue } from './jobs/work-queue.ts';
 import { CancelJob } from './timeline/cancel-job.tsx';
 import { eventsOf } from './timeline/events.ts';
@@ -29,8 +30,8 @@ export function JobPage({ vhost, queue, id }: JobProps) {
   const path =
     `${at('warren/messages/:vhost/:id', vhost, id)}?attempts=true&short_result=true&queue=${encodeURIComponent(queue)}` as const;
   const { data: known, error, reload } = usePolled(isTracked ? path : undefined);
-  const states = known?.states ?? [];
-  const [status] = states;
+  const [recorded] = known?.states ?? [];
+  const [isDeleted, setDeleted] = useState(false);
   /** A counter that makes `useJobMessage` fetch the message again. It is incremented after each user action, such as a retry. */
   const [turn, setTurn] = useState(0);
   const seen: SoughtJob['seen'] =
@@ -39,11 +40,18 @@ export function JobPage({ vhost, queue, id }: JobProps) {
   // too: it fails for a user who may see messages, but has no read permission on the queue.
   const isReady = work !== undefined && (!isTracked || known !== undefined || error !== undefined);
   const found = useJobMessage(
-    isReady ? { work: { ...work, tracked: known !== undefined }, id, status, seen } : undefined,
+    isReady ? { work: { ...work, tracked: known !== undefined }, id, status: recorded, seen } : undefined,
     turn,
   );
   const { message } = found;
-  const done = (): void => {
+  const hasLaterJob = recorded !== undefined && isOfLaterJob(recorded, message);
+  const states = hasLaterJob ? [] : (known?.states ?? []);
+  const [status] = states;
+  const isSearched = !found.isLooking && found.error === undefined && work?.state !== 'down';
+  const hasLeft =
+    isSearched && work?.dead_letter_queue !== undefined && status?.sent_to !== undefined && message?.in !== 'failed';
+  const done = (wasDeleted = false): void => {
+    setDeleted(wasDeleted);
     setTurn(before => before + 1);
     reload();
   };
@@ -60,6 +68,18 @@ export function JobPage({ vhost, queue, id }: JobProps) {
       <bdi>{message?.job_name ?? (id === NO_ID ? 'Unnamed job' : id)}</bdi>
     </>
   );
+  if (isDeleted) {
+    return (
+      <Page>
+        <Heading title={title} />
+        <section class="job-state" aria-label="State">
+          <p>
+            <b>Deleted</b> You have deleted this job. <a href={href(['jobs', vhost, queue])}>All jobs of {queue}</a>
+          </p>
+        </section>
+      </Page>
+    );
+  }
   return (
     <Page>
       <Heading title={title} note={message?.job_name !== undefined && id !== NO_ID && <code>{id}</code>}>
@@ -76,14 +96,23 @@ export function JobPage({ vhost, queue, id }: JobProps) {
       ) : (
         <Outdated error={error?.status === 401 || error?.status === 403 ? undefined : error} />
       )}
+      {work?.state === 'down' && <Unavailable />}
+      {hasLaterJob && (
+        <p class="note">
+          A <a href={href(['search', vhost, id])}>later job</a> has the same id.
+        </p>
+      )}
+      {hasLeft && <LeftDeadLetters status={status} />}
       <JobDetails status={status} message={message} />
       {known !== undefined && <JobBatch vhost={vhost} queue={queue} id={id} />}
       {work !== undefined && (found.error !== undefined || (found.isLooking && status === undefined)) && (
         <Waiting error={found.error} />
       )}
-      {!found.isLooking && found.error === undefined && message === undefined && (
+      {isSearched && !hasLeft && message === undefined && (
         <p class="empty">
-          {status === undefined ? 'This job was not found. It may have ended' : 'The data of this job was not found'}
+          {status === undefined
+            ? 'This job was not found. It may have ended or been deleted'
+            : 'The data of this job was not found'}
           {work?.has_history ? '.' : '; only a queue with a history keeps the data of jobs that have left it.'}
         </p>
       )}

@@ -1,6 +1,6 @@
 import { QUEUED_JOB_STATES, type QueuedJobState } from '../../../src/http-api/job-states.ts';
-import type { WorkQueue } from '../../../src/http-api/work-queues.ts';
 import { at } from '../lib/api.ts';
+import { amountOf, isSome, type WorkQueue } from '../lib/counts.ts';
 import { capitalized, count, plural } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
@@ -24,8 +24,8 @@ const FROM: Readonly<Record<QueuedJobState, number>> = { failed: 0, retrying: 1,
 const keyOf = ({ vhost, name }: WorkQueue): string => `${vhost} ${name}`;
 
 function Jobs({ of: row, state }: { readonly of: WorkQueue; readonly state: QueuedJobState }) {
-  const jobs = row[state];
-  if (!jobs) return <Count of={jobs} />;
+  const jobs = amountOf(row, state);
+  if (!isSome(jobs)) return <Count of={jobs} />;
   return (
     <a class={`jobs is-${state}`} href={tabOf(row, state)} aria-label={`${count(jobs)} ${state} in ${row.name}`}>
       {count(jobs)}
@@ -69,7 +69,7 @@ const columnsFor = (hasVhosts: boolean): readonly Column<WorkQueue>[] => [
     from: 7,
     cell: ({ waiting_since: since }) => <For since={since === undefined ? since : new Date(since).toISOString()} />,
   },
-  { title: 'Workers', sort: 'workers', width: 76, isNumber: true, from: 8, value: row => row.workers },
+  { title: 'Workers', sort: 'workers', width: 76, isNumber: true, from: 8, value: row => amountOf(row, 'workers') },
   {
     title: 'Attempts in 24 h',
     width: 200,

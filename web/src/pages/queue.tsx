@@ -180,7 +180,7 @@ export function QueuePage({ vhost, name }: QueueProps) {
           <Messages queue={queue} turn={turn} mayMove={mayMove} mayDelete={!isStream && may.read} onMoved={reload} />
         )}
         {query.tab === 'history' && (
-          <History queue={queue} turn={turn} mayReplay={may.read && mayPublish} onReplay={changed} />
+          <History queue={queue} turn={turn} mayReplay={may.read && mayPublish} onReplay={reload} />
         )}
         {query.tab === 'settings' && <Settings queue={queue} />}
         {opened === 'publish' && <Publish vhost={vhost} exchange="" routingKey={name} {...dialog} />}

@@ -92,12 +92,12 @@ interface TableProps {
   /** True if the table is on a queue's "Jobs" page, where all groups come from one queue and one tab ("Failed" or "Retrying"). */
   readonly isOfJobs?: boolean;
   /** Whether a group also lists reasons that each occur once. They mostly differ in ids. */
-  readonly hasExactReasons?: boolean;
+  readonly hasSingleReasons?: boolean;
   readonly onDone: () => void;
 }
 
 /** The table of failure reasons. The table, not the row, owns the dialog of an operation, so the dialog stays open if its row vanishes. */
-export function ReasonTable({ groups, hasExactReasons = true, onDone, ...props }: TableProps) {
+export function ReasonTable({ groups, hasSingleReasons = true, onDone, ...props }: TableProps) {
   const [opened, setOpened] = useState<{ readonly kind: TaskKind; readonly wanted: Wanted } | undefined>();
   const { queue, isOfJobs } = props;
   const open = (kind: TaskKind, { failure, failed_in, retried, example }: ReasonGroup): void => {
@@ -120,7 +120,7 @@ export function ReasonTable({ groups, hasExactReasons = true, onDone, ...props }
         <tbody>
           {groups
             .flatMap(group => {
-              const parts = hasExactReasons || isRepeated(group) ? partsOf(group) : [];
+              const parts = hasSingleReasons || isRepeated(group) ? partsOf(group) : [];
               return [{ group, isPart: false, hasParts: parts.length > 0 }, ...parts];
             })
             .map(({ group, isPart, hasParts }) => (

@@ -2,8 +2,8 @@ import { useEffect, useState } from 'preact/hooks';
 import { isUnfinished } from '../../../../src/http-api/job-states.ts';
 import type { JobState } from '../../../../src/http-api/jobs.ts';
 import type { FoundMessage, Message } from '../../../../src/http-api/messages.ts';
-import type { WorkQueue } from '../../../../src/http-api/work-queues.ts';
 import { ApiError, api, at } from '../../lib/api.ts';
+import type { WorkQueue } from '../../lib/counts.ts';
 import { NO_ID } from './address.ts';
 
 /** The maximum number of requests when one queue or history is searched for a job. Each request scans a few thousand messages. */
@@ -80,13 +80,32 @@ async function messageOf(job: SoughtJob, signal: AbortSignal): Promise<FoundMess
   const { id, seen } = job;
   const stages = stagesOf(job);
   // Whether to try the position where the job was last seen before searching. A position in the history is tried only if the job cannot be
-  // in a queue any more, because the history also has copies of jobs that are still queued.
-  const isThere =
-    seen !== undefined && (id === NO_ID || (seen.in === 'past' ? stages[0] === 'past' : stages.includes(seen.in)));
+  // in a queue any more, because the history also has copies of jobs that are still queued. A dead letter is tried whatever the state is,
+  // which may be that of a later job with the same id.
+  const mayBeIn = (stage: Stage): boolean =>
+    stage === 'past'
+      ? stages[0] === 'past'
+      : stage === 'failed'
+        ? job.work.dead_letter_queue !== undefined
+        : stages.includes(stage);
+  const isThere = seen !== undefined && (id === NO_ID || mayBeIn(seen.in));
   let found = isThere ? await findIn(job, seen.in, seen.position, signal) : undefined;
   if (id === NO_ID) return found;
   for (const stage of stages) found ??= await findIn(job, stage, undefined, signal);
   return found;
+}
+
+/** The headers of a dead letter have its time in whole seconds. */
+const SAME_DEATH_MS = 2_000;
+
+/** A queue records one state for each id. Returns whether that is the state of a later job than this message, which is a dead letter. */
+export function isOfLaterJob(
+  { queue, at: endedAt, sent_to: target }: JobState,
+  message: FoundMessage | undefined,
+): boolean {
+  if (message?.in !== 'failed') return false;
+  const { died } = message;
+  return target === undefined || (died?.queue === queue && died.at !== undefined && endedAt! - died.at > SAME_DEATH_MS);
 }
 
 /**
@@ -96,11 +115,11 @@ async function messageOf(job: SoughtJob, signal: AbortSignal): Promise<FoundMess
 export function useJobMessage(job: SoughtJob | undefined, turn: number): JobMessage {
   const [known, setKnown] = useState<JobMessage>({ isLooking: true });
   const { message: last } = known;
-  const { state, attempts, at: endedAt, sent_to: target } = job?.status ?? {};
+  const { state, attempts, at: endedAt } = job?.status ?? {};
   const { waiting, running, retrying, scheduled, failed } = job?.work ?? {};
-  // A change of `counts` triggers a new search. For a job without a tracked state, `counts` has all job counts of the queue. For a
-  // dead-lettered job it is the count of failed jobs, because the message reaches the dead-letter queue after the state has changed.
-  const counts = state === undefined ? [waiting, running, retrying, scheduled, failed].join() : target && failed;
+  // A change of `counts` triggers a new search. For a job without a tracked state, `counts` has all job counts of the queue. For
+  // other jobs it is the count of failed jobs, because the message reaches the dead-letter queue after the state has changed.
+  const counts = state === undefined ? [waiting, running, retrying, scheduled, failed].join() : failed;
   const isGone = state === undefined && !known.isLooking && known.error === undefined && last === undefined;
   useEffect(() => {
     if (job === undefined || isGone) return;

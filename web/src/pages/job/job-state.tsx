@@ -58,7 +58,7 @@ export function StateBanner({ status, message }: StateProps) {
   return (
     <section class={`job-state is-${state}`} aria-label="State">
       <p>
-        <b>{capitalized(state)}</b> {detailOf(state, status, message)}
+        <b>{state === 'purged' ? 'Deleted' : capitalized(state)}</b> {detailOf(state, status, message)}
       </p>
       {reason && <p class="reason">{reason}</p>}
     </section>

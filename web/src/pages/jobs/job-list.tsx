@@ -1,10 +1,11 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { doubtTexts } from '../../../../src/http-api/doubts.ts';
 import type { Message } from '../../../../src/http-api/messages.ts';
-import type { WorkQueue } from '../../../../src/http-api/work-queues.ts';
 import { useAccess } from '../../lib/access.ts';
+import { amountOf, isSome, UNKNOWN, type WorkQueue } from '../../lib/counts.ts';
 import { count, plural } from '../../lib/format.ts';
 import { href, refine, useRoute } from '../../lib/route.ts';
+import { OldList, useListAge, useTurn } from '../../parts/old-list.tsx';
 import type { Search } from '../../parts/searches.ts';
 import { Waiting, Warnings } from '../../parts/small.tsx';
 import { useFoundMessages } from '../queue/found-messages.ts';
@@ -37,22 +38,27 @@ const NONE: Readonly<Record<JobTab, string>> = {
   done: 'The history has no job that is done.',
 };
 
+/** Differs whenever the jobs of a tab may: an attempt can replace a job by another, and leave their number as it is. */
+function markOf(work: WorkQueue, tab: JobTab): string {
+  const { done, failed } = work.attempts ?? {};
+  if (tab === 'done') return JSON.stringify([done]);
+  return JSON.stringify([work[tab], tab !== 'scheduled' && failed, tab === 'waiting' && done]);
+}
+
 interface ListProps {
   readonly work: WorkQueue;
   readonly tab: JobTab;
   readonly onChanged: () => void;
 }
 
-function OnHoldNote({
-  work: { vhost, failed = 0, on_hold: onHold, dead_letter_queue: letters },
-}: {
-  readonly work: WorkQueue;
-}) {
+function OnHoldNote({ work }: { readonly work: WorkQueue }) {
+  const { vhost, on_hold: onHold, dead_letter_queue: letters } = work;
+  const failed = amountOf(work, 'failed');
   if (!onHold) return null;
   return (
     <p class="note">
       These jobs are on hold: their groups wait until you send them back or delete them.{' '}
-      {failed > onHold && letters !== undefined && (
+      {isSome(failed) && failed > onHold && letters !== undefined && (
         <a href={href(['queues', vhost, letters], { tab: 'messages' })}>
           {plural(failed - onHold, 'other failed job')} in {letters}
         </a>
@@ -81,7 +87,20 @@ export function JobList({ work, tab, onChanged }: ListProps) {
   const [cancelled, setCancelled] = useState<Message | undefined>();
   /** A counter that forces a reload of the list. It is incremented after each user action, such as a retry or a deletion. */
   const [turn, setTurn] = useState(0);
+  const age = useListAge({
+    polled: work,
+    mark: markOf(work, tab),
+    isLive: (tab === 'running' && jobs.length > 0) || error !== undefined,
+    isHeld: () =>
+      chosen.size > 0 ||
+      jobs.length > RENEWED_ROWS_MAX ||
+      (isSearch && jobs.length > 0) ||
+      found.isLooking ||
+      document.querySelector('.job-table tbody:is(:hover, :has(:focus-visible))') !== null,
+    renew: () => look(true),
+  });
   const look = (keepsRows = false): void => {
+    age.loaded();
     setChosen(new Set());
     void load(search, undefined, keepsRows);
   };
@@ -90,19 +109,10 @@ export function JobList({ work, tab, onChanged }: ListProps) {
     return stop;
   }, [JSON.stringify(search)]);
 
-  // Reload the list when the tab's job count changes, unless the user is selecting, searching or pointing at rows. The tab "Running"
-  // reloads at each poll, because its jobs change even if their count does not. A user action (`turn`) always reloads the list.
-  const mark = `${turn} ${tab === 'done' ? '' : work[tab]}`;
-  const shownMark = useRef(mark);
-  useEffect(() => {
-    const isBusy = chosen.size > 0 || jobs.length > RENEWED_ROWS_MAX || (isSearch && jobs.length > 0);
-    const isOwnChange = !shownMark.current.startsWith(`${turn} `);
-    const isOutdated = shownMark.current !== mark || (tab === 'running' && jobs.length > 0) || error !== undefined;
-    const isPointed = document.querySelector('.job-table tbody:is(:hover, :has(:focus-visible))') !== null;
-    if (!isOwnChange && (!isOutdated || isBusy || isPointed || found.isLooking)) return;
-    shownMark.current = mark;
+  useTurn(turn, () => {
+    age.acted();
     look(true);
-  }, [work, turn]);
+  });
   const done = (): void => {
     setTurn(before => before + 1);
     onChanged();
@@ -113,7 +123,7 @@ export function JobList({ work, tab, onChanged }: ListProps) {
   // The filter for bulk operations is what the search form contains now, even if the user has not submitted the search.
   const matching = { search: narrowed(searchOf(draft.typed)), found };
   const Dialog = opened && TASK_DIALOGS[opened.kind];
-  const total = tab === 'done' || isSearch ? undefined : work[tab];
+  const total = tab === 'done' || isSearch ? UNKNOWN : amountOf(work, tab);
   if (tab === 'failed' && isEmpty(work, tab)) {
     return (
       <p class="empty">
@@ -180,7 +190,9 @@ export function JobList({ work, tab, onChanged }: ListProps) {
         {found.isAll && jobs.length === 0 && (isSearch ? 'No job matches.' : NONE[tab])}
         {found.isLooking && jobs.length === 0 && (found.looked > 0 ? `${count(found.looked)} searched…` : 'Loading…')}
         {jobs.length > 0 && found.isAll && plural(jobs.length, isSearch ? 'matching job' : 'job')}
-        {jobs.length > 0 && !found.isAll && `The first ${count(jobs.length)}${total ? ` of ${count(total)}` : ''}`}{' '}
+        {jobs.length > 0 &&
+          !found.isAll &&
+          `The first ${count(jobs.length)}${isSome(total) ? ` of ${count(total)}` : ''}`}{' '}
         {found.isLooking && found.looked > 0 && (
           <button type="button" class="quiet" onClick={stop}>
             Stop searching
@@ -191,6 +203,7 @@ export function JobList({ work, tab, onChanged }: ListProps) {
           <a href={href(['queues', work.vhost, work.name], { tab: 'history' })}>Replay jobs from the history</a>
         )}
       </p>
+      {age.isOld && <OldList onRefresh={() => look(true)} />}
       {Dialog && <Dialog queue={holder} wanted={opened.wanted} onDone={done} onClose={() => setOpened(undefined)} />}
       {cancelled !== undefined && (
         <CancelDialog

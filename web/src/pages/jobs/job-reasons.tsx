@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
-import type { WorkQueue } from '../../../../src/http-api/work-queues.ts';
+import { amountOf, isSome, type WorkQueue } from '../../lib/counts.ts';
 import { count, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
 import { isNarrow } from '../../lib/screen.ts';
-import { partsOf, ReasonTable, useReasons } from '../failed/failures.tsx';
+import { isRepeated, partsOf, ReasonTable, useReasons } from '../failed/failures.tsx';
 import type { TaskKind } from '../queue/message-tasks.tsx';
 import { holderOf } from './work-queue.ts';
 
@@ -21,18 +21,18 @@ interface ReasonsProps {
 export function JobReasons({ work, tab, offered, onDone }: ReasonsProps) {
   const [areAllShown, setAll] = useState(false);
   const holder = holderOf(work, tab);
-  const isOnHold = tab === 'failed' && Boolean(work.on_hold);
-  const jobs = (isOnHold ? work.on_hold : work[tab]) ?? 0;
+  const jobs = (tab === 'failed' && work.on_hold) || amountOf(work, tab);
   const { groups: all = [], looked, isLooking } = useReasons({ ...holder, messages: jobs }, tab === 'retrying');
   const isOwn = (failedIn: string): boolean => !work.shares_dead_letter_queue || failedIn === work.name;
   const groups = all.filter(({ retried, failed_in: failedIn }) => retried === (tab === 'retrying') && isOwn(failedIn));
   if (groups.length === 0) return null;
-  const hasMore = groups.length > GROUPS_SHOWN || groups.some(group => partsOf(group).length > 0);
+  const reasons = groups.reduce((sum, group) => sum + ((isRepeated(group) && partsOf(group).length) || 1), 0);
+  const hasMore = groups.length > GROUPS_SHOWN || groups.some(group => !isRepeated(group) && partsOf(group).length > 0);
   return (
     <details class="job-reasons" open={!isNarrow()}>
       <summary>
-        {plural(groups.length, 'reason')}
-        {looked < jobs && (
+        {plural(reasons, 'reason')}
+        {isSome(jobs) && looked < jobs && (
           <small>
             {' '}
             among the first {count(looked)} jobs{isLooking && '…'}
@@ -45,13 +45,11 @@ export function JobReasons({ work, tab, offered, onDone }: ReasonsProps) {
         offered={offered}
         placeOf={({ failure }) => href(['jobs', work.vhost, work.name], { tab, failure })}
         isOfJobs
-        hasExactReasons={areAllShown}
+        hasSingleReasons={areAllShown}
         onDone={onDone}
       />
-      {tab === 'retrying' && !work.tracked && groups.some(({ failure }) => failure.includes('#')) && (
-        <p class="note">
-          # stands for a number or an id. Only a queue with x-track keeps the exact reasons of retries.
-        </p>
+      {groups.some(({ failure, example }) => example === undefined && failure.includes('#')) && (
+        <p class="note"># stands for a number or an id that the queue has not kept.</p>
       )}
       {hasMore && (
         <button type="button" class="quiet" onClick={() => setAll(!areAllShown)}>

@@ -1,6 +1,6 @@
 import type { MessagePage } from '../../../../src/http-api/messages.ts';
-import type { WorkQueue } from '../../../../src/http-api/work-queues.ts';
 import { api, at } from '../../lib/api.ts';
+import type { WorkQueue } from '../../lib/counts.ts';
 import type { Search } from '../../parts/searches.ts';
 import type { Place } from '../queue/found.ts';
 import { holderOf, type JobTab } from './work-queue.ts';

@@ -1,6 +1,6 @@
 import type { Message } from '../../../../src/http-api/messages.ts';
-import type { WorkQueue } from '../../../../src/http-api/work-queues.ts';
 import { now } from '../../lib/clock.ts';
+import type { WorkQueue } from '../../lib/counts.ts';
 import { count, dateTime, duration } from '../../lib/format.ts';
 import { ActionsTitle, Mark } from '../../parts/small.tsx';
 import { jobAddress } from '../job/address.ts';
@@ -108,7 +108,7 @@ function JobRow({
         {attempt ? count(attempt) : '–'}
       </td>
       <td class="reason" title={reason}>
-        {reason}
+        {reason && <span>{reason}</span>}
       </td>
       <td class="time">
         <Time of={job} tab={tab} />

@@ -1,8 +1,8 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { QUEUED_JOB_STATES } from '../../../../src/http-api/job-states.ts';
-import type { WorkQueueDetails } from '../../../../src/http-api/work-queues.ts';
 import { useAccess } from '../../lib/access.ts';
+import { amountOf, type WorkQueueDetails } from '../../lib/counts.ts';
 import { capitalized, count, plural } from '../../lib/format.ts';
 import { href, useRoute } from '../../lib/route.ts';
 import { Heading, Mark, Outdated, Page, Waiting } from '../../parts/small.tsx';
@@ -40,7 +40,7 @@ export function QueueJobsPage({ vhost, name }: { readonly vhost: string; readonl
   const marks = (
     <>
       {work.state === 'paused' && <Mark kind="warning">paused</Mark>}
-      {work.workers !== undefined && <Mark>{plural(work.workers, 'worker')}</Mark>}
+      {work.workers !== undefined && <Mark>{plural(amountOf(work, 'workers'), 'worker')}</Mark>}
     </>
   );
   return (
@@ -80,7 +80,8 @@ function JobTabs({ work, onChanged }: { readonly work: WorkQueueDetails; readonl
   const tabs: (readonly [JobTab, ComponentChildren])[] = QUEUED_JOB_STATES.map(state => [
     state,
     <>
-      {capitalized(state)} <span class={work[state] ? `tally is-${state}` : 'tally'}>{count(work[state])}</span>
+      {capitalized(state)}{' '}
+      <span class={work[state] ? `tally is-${state}` : 'tally'}>{count(amountOf(work, state))}</span>
     </>,
   ]);
   if (work.has_history) tabs.push(['done', 'Done']);

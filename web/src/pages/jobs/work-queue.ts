@@ -1,8 +1,8 @@
 import type { NameInVhost } from '../../../../src/http-api/common.ts';
 import type { QueuedJobState } from '../../../../src/http-api/job-states.ts';
-import type { WorkQueue, WorkQueueDetails } from '../../../../src/http-api/work-queues.ts';
 import { useAccess } from '../../lib/access.ts';
 import { at } from '../../lib/api.ts';
+import type { WorkQueue, WorkQueueDetails } from '../../lib/counts.ts';
 import { type Polled, usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
 import type { TaskKind } from '../queue/message-tasks.tsx';

@@ -1,7 +1,7 @@
 import { createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import { QUEUED_JOB_STATES } from '../../../../src/http-api/job-states.ts';
-import type { WorkQueue } from '../../../../src/http-api/work-queues.ts';
+import { amountOf, type WorkQueue } from '../../lib/counts.ts';
 import { capitalized, count } from '../../lib/format.ts';
 import { Figure } from '../../parts/small.tsx';
 import { tabOf } from '../jobs/work-queue.ts';
@@ -34,7 +34,7 @@ export const JobFigures = ({
       <Figure
         key={state}
         label={capitalized(state)}
-        value={count(work?.[state])}
+        value={count(work && amountOf(work, state))}
         isBad={state === 'failed' && Boolean(work?.failed)}
         isWarning={state === 'retrying' && Boolean(work?.retrying)}
         href={mayLook && work !== undefined ? tabOf(work, state) : undefined}
