@@ -186,6 +186,12 @@ export type Schedule = NameInVhost & {
   readonly node?: string;
 };
 
+export type ScheduleDryRun = {
+  /** The next five times at which the schedule would be due. */
+  readonly next: readonly string[];
+  readonly warnings: readonly string[];
+};
+
 export type Shovel = NameInVhost & {
   readonly type: string;
   readonly state: string;

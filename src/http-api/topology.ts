@@ -43,6 +43,8 @@ export type RouteTrace = {
   readonly steps: readonly RouteStep[];
   /** The names of the queues that would receive the message. */
   readonly queues: readonly string[];
+  /** The queues on the route that are full, and would refuse the message. Absent if there are none. */
+  readonly refusing?: readonly string[];
   readonly outcome: string;
 };
 

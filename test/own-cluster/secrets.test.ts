@@ -50,6 +50,7 @@ beforeAll(async () => {
     'oauth2.resourceServerId': 'warren',
     audit: { keep: '90D', log: true },
     listen: { managementPort: node.ports.management, metricsPort: node.ports.metrics },
+    push: { hosts: ['127.0.0.1'] },
     log: { level: 'debug' },
   };
   expect(await node.start('', ['management', 'metrics'], settings), node.log).toBe(true);

@@ -84,6 +84,7 @@ const OTHER_BODIES: { [Route in keyof Answers]?: object } = {
   'POST warren/queues/:vhost/:queue/dry-run': { operation: 'retry' },
   'POST warren/job-queues/:vhost/:queue/purge': { state: 'failed', request_id: 'two' },
   'POST warren/job-queues/:vhost/:queue/retry': { state: 'failed', request_id: 'one' },
+  'POST warren/schedules/:vhost/dry-run': { value: { every: '7d', key: 'spare' } },
   'DELETE warren/delays/:vhost/:exchange': {},
   'DELETE warren/dead-letters/:vhost': {},
   'POST warren/leases/:vhost': { deliveries: [] },

@@ -292,7 +292,7 @@ describe('a schedule', () => {
       expect((await put('warren/job-queues/%2F/timed/schedules/a', { value: { every: '7d', ...more } })).status).toBe(
         400,
       );
-    await put('parameters/schedule/%2F/timed%2Fforeign', { value: { every: '7d', key: 'other' } });
+    await put('parameters/schedule/%2F/timed%2Fforeign', { value: { every: '7d', key: 'other' }, paused: true });
     await expect(jobs.schedule('foreign', { every: '1d' }, 1)).rejects.toThrow('does not belong');
     await expect(jobs.unschedule('foreign')).rejects.toThrow('does not belong');
   });

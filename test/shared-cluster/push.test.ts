@@ -546,7 +546,10 @@ it('without push.hosts, nothing is called', async () => {
     await publisher.assertQueue('q');
     publisher.sendToQueue('q', Buffer.from('x'));
     await publisher.waitForConfirms();
-    await client.ask('PUT', '/api/parameters/shovel/%2F/q', { value });
+    const refused = await client.ask('PUT', '/api/parameters/shovel/%2F/q', { value });
+    expect([refused.status, refused.text]).toEqual([400, expect.stringContaining('push.hosts')]);
+    await client.ask('PUT', '/api/parameters/shovel/%2F/q', { value, paused: true });
+    await client.ask('PUT', '/api/shovels/vhost/%2F/q/resume');
     await eventually('the reason', async () => {
       const [row] = await client.get<Row[]>('/api/shovels');
       return row?.reason?.includes('push.hosts');

@@ -43,6 +43,10 @@ it('refuses what makes no sense, and what its user may not publish', async () =>
   await administration.putUser({ user: 'joe', password: { clear: 'joe' }, tags: ['policymaker'] });
   await administration.setPermissions({ user: 'joe', vhost: '/', configure: '', write: '^mine$', read: '' });
   const joe = new HttpTestClient(cluster.ports[0]!.management, 'joe:joe');
+  expect((await set('a', { cron: '0 3 * * *', exchange: 'mine' }, joe)).text).toContain("there is no exchange 'mine'");
+  const channel = await (await cluster.connect('guest')).createChannel();
+  await channel.assertExchange('mine', 'fanout');
+  await channel.bindQueue((await channel.assertQueue('of-joe')).queue, 'mine', '');
   expect((await set('a', { cron: '0 3 * * *', exchange: 'mine', key: 'x' }, joe)).status).toBe(201);
   expect((await set('b', { cron: '0 3 * * *', exchange: 'amq.topic', key: 'x' }, joe)).text).toContain('refused');
   expect((await set('c', { cron: '61 * * * *', key: 'x' })).text).toContain('minute');

@@ -1,7 +1,9 @@
 import { RouteCollector } from '../../broker/exchange-types/route-collector.ts';
+import { RoutingChoice } from '../../broker/exchange-types/routing-choice.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { Result } from '../../broker/port/broker.ts';
+import type { Publish, Result } from '../../broker/port/broker.ts';
 import type { BrokerError } from '../../broker/port/broker-error.ts';
+import { encodedProperties } from '../../broker/port/encoded-properties.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import type { Routable } from '../../broker/port/routable.ts';
 import { tableToJson } from '../../broker/records/json-arguments.ts';
@@ -10,13 +12,20 @@ import {
   type Destination,
   destinationExchange,
   destinationQueue,
+  type QueueRecord,
 } from '../../broker/records/topology-records.ts';
+import type { Route } from '../../broker/routing/router.ts';
 import type { RouteHop } from '../../broker/routing/tracing-collector.ts';
+import { PublishFields } from '../../broker/session/publishing/publish-fields.ts';
+import { RoutePlan } from '../../broker/session/publishing/targets.ts';
+import { isDelayQueue } from '../../broker/topology/delay-queues.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import type { RouteEnd, RouteStep, RouteTrace } from '../../http-api/topology.ts';
+import { SeededRandom } from '../../lib/random.ts';
 import { failed, succeeded } from '../../lib/result.ts';
-import { copiesOf, delayMsOf } from '../../message/delay-header.ts';
+import { delayMsOf } from '../../message/delay-header.ts';
 import type { FieldTable } from '../../message/field-table.ts';
+import { queuesWithoutRoom, type RoomDependencies, type Shortage } from './queue-room.ts';
 
 export interface TraceRequest {
   readonly vhost: string;
@@ -31,55 +40,107 @@ const STEPS_MAX = 1_000;
 /** The maximum number of listed bindings of an exchange that do not match. They show what would have to be different. */
 const NOT_TAKEN_MAX = 20;
 const KEY_READERS: ReadonlySet<string> = new Set(['direct', 'topic']);
-const NO_RANDOM = { integer: () => 0 } as never;
+/** Among one binding, there is nothing to choose. */
+const ONLY_CHOICE = new RoutingChoice(new SeededRandom(0));
 
-type Gateway = Pick<ClusterGateway, 'topology' | 'router'>;
+const SHORTAGES: Readonly<Record<Shortage, string>> = {
+  full: 'the queue is full, and refuses the message',
+  'partly full': 'some of its partitions are full, and refuse messages',
+  unknown: 'the queue does not answer, and may be full',
+};
+
+type Gateway = Pick<ClusterGateway, 'topology' | 'router' | 'home' | 'settings' | 'version'>;
+
+export interface TraceDependencies extends RoomDependencies {
+  readonly gateway: Gateway;
+  readonly wallMs: () => number;
+}
 
 /** Returns the route that a message would take now, with reasons. Publishes nothing. */
-export function traceRoute(gateway: Gateway, request: TraceRequest): Result<RouteTrace> {
+export async function traceRoute(deps: TraceDependencies, request: TraceRequest): Promise<Result<RouteTrace>> {
+  const { gateway } = deps;
   const { vhost, exchange: name, routingKey, headers } = request;
   const { topology, router } = gateway;
   if (!topology.hasVhost(vhost)) return failed({ code: 'no-vhost', vhost });
-  const message: Routable = {
-    routingKey,
-    moreRoutingKeys: copiesOf(headers),
-    headers: () => headers,
-    property: () => undefined,
-  };
-  const refusal: BrokerError | undefined = router.check(vhost, name, message);
-  if (refusal !== undefined) return failed(refusal);
-  if (name === DEFAULT_EXCHANGE) return { ok: true, value: byDefault(gateway, vhost, message) };
+  const content = { ...encodedProperties({ headers }), body: [], bodyBytes: 0 };
+  const message: Publish = { exchange: name, routingKey, ...content, sequence: 0 };
+  const route = checkedRoute(deps, vhost, message);
+  if ('code' in route) return failed(route);
+  if (name === DEFAULT_EXCHANGE)
+    return succeeded(traceOf(defaultSteps(message, route), route, await queuesWithoutRoom(deps, route)));
   const exchange = topology.exchange(vhost, name)!;
   const hops = router.trace(exchange, message);
   const steps = new Explainer(gateway, message, hops).steps(exchange);
-  const queues = new Set(hops.flatMap(({ to }) => destinationQueue(to) ?? []));
-  const names = Array.from(queues, id => topology.queueById(id)!.name);
-  return succeeded(traceOf(steps, names));
+  const reached = queuesOf(topology, hops);
+  // The room in a queue counts only when a delay is over.
+  const atOnce = queuesOf(
+    topology,
+    route.some(({ id }) => isDelayQueue(id)) ? undelayed(topology, exchange, hops) : hops,
+  );
+  return succeeded(traceOf(steps, reached, await queuesWithoutRoom(deps, atOnce)));
 }
 
-function byDefault({ router }: Gateway, vhost: string, message: Routable): RouteTrace {
-  const route = router.route(vhost, DEFAULT_EXCHANGE, message);
-  const names = 'code' in route ? [] : route.map(({ name }) => name);
-  const steps = [message.routingKey, ...message.moreRoutingKeys].map(key => {
-    const taken = names.includes(key);
-    const reason = taken ? 'the routing key is the name of the queue' : 'there is no queue of that name';
-    return { from: DEFAULT_END, to: { kind: 'queue' as const, name: key }, reason, taken };
-  });
-  return traceOf(steps, names);
+/** Makes the checks of a publish on its node. */
+function checkedRoute({ gateway, wallMs }: TraceDependencies, vhost: string, message: Publish): Route | BrokerError {
+  const fields = new PublishFields(wallMs, gateway);
+  const route =
+    fields.encodeNames(message) ?? fields.checkTime(message) ?? gateway.router.route(vhost, message.exchange, message);
+  if ('code' in route) return route;
+  const asked = fields.askedBy(message, route.length === 0 ? undefined : new RoutePlan(route, gateway));
+  return 'code' in asked ? asked : route;
 }
 
-const DEFAULT_END: RouteEnd = { kind: 'exchange', name: DEFAULT_EXCHANGE };
+const queuesOf = (topology: Gateway['topology'], hops: readonly RouteHop[]): QueueRecord[] =>
+  Array.from(new Set(hops.flatMap(({ to }) => destinationQueue(to) ?? [])), id => topology.queueById(id)!);
 
-function traceOf(steps: readonly RouteStep[], names: readonly string[]): RouteTrace {
-  const queues = [...names].sort();
-  const [first] = queues;
-  if (first === undefined) {
-    const outcome =
-      'no queue gets the message: it is dropped, or returned to a publisher who asks for that (mandatory)';
-    return { steps, queues, outcome };
+/** The hops of a delayed message that no exchange delays. */
+function undelayed(topology: Gateway['topology'], first: Exchange, hops: readonly RouteHop[]): RouteHop[] {
+  const byExchange = Map.groupBy(hops, ({ from }) => from);
+  const reached = new Set([first.record.id]);
+  const found: RouteHop[] = [];
+  for (const id of reached) {
+    if (topology.linkedExchange(id).delays) continue;
+    for (const hop of byExchange.get(id) ?? []) {
+      const next = destinationExchange(hop.to);
+      if (next === undefined) found.push(hop);
+      else reached.add(next);
+    }
   }
-  const outcome = queues.length === 1 ? `queue '${first}' gets the message` : `${queues.length} queues get the message`;
-  return { steps, queues, outcome };
+  return found;
+}
+
+const defaultSteps = ({ routingKey, moreRoutingKeys }: Routable, route: Route): RouteStep[] =>
+  [routingKey, ...moreRoutingKeys].map(key => {
+    const taken = route.some(({ name }) => name === key);
+    const reason = taken ? 'the routing key is the name of the queue' : 'there is no queue of that name';
+    return { from: { kind: 'exchange', name: DEFAULT_EXCHANGE }, to: { kind: 'queue', name: key }, reason, taken };
+  });
+
+function traceOf(routed: readonly RouteStep[], reached: Route, shortages: ReadonlyMap<string, Shortage>): RouteTrace {
+  const steps = routed.map(step => {
+    const shortage = step.taken && step.to.kind === 'queue' ? shortages.get(step.to.name) : undefined;
+    return shortage === undefined ? step : { ...step, reason: `${step.reason}, but ${SHORTAGES[shortage]}` };
+  });
+  const names = reached.map(({ name }) => name).sort();
+  const refusing = names.filter(name => shortages.get(name) === 'full');
+  const queues = names.filter(name => shortages.get(name) !== 'full');
+  return { steps, queues, ...(refusing.length > 0 && { refusing }), outcome: outcomeOf(queues, refusing, shortages) };
+}
+
+function outcomeOf(queues: readonly string[], refusing: readonly string[], shortages: ReadonlyMap<string, Shortage>) {
+  if (queues.length + refusing.length === 0)
+    return 'no queue gets the message: it is dropped, or returned to a publisher who asks for that (mandatory)';
+  const told = (names: readonly string[], ofOne: string, ofMany: string): string[] =>
+    names.length === 0
+      ? []
+      : [names.length === 1 ? `queue '${names[0]}' ${ofOne}` : `${names.length} queues ${ofMany}`];
+  const { sure = [], unsure = [] } = Object.groupBy(queues, name => (shortages.has(name) ? 'unsure' : 'sure'));
+  const rejected = 'so the publish is rejected';
+  return [
+    ...told(refusing, `is full, ${rejected}`, `are full, ${rejected}`),
+    ...told(unsure, 'may refuse the message', 'may refuse the message'),
+    ...told(sure, 'gets the message', 'get the message'),
+  ].join('; ');
 }
 
 /** Finds the reasons of a route by checking single bindings with the type of the exchange. */
@@ -160,7 +221,7 @@ class Explainer {
     const alone = type.createBindings(record.arguments);
     alone.add(binding);
     const collector = new RouteCollector();
-    alone.route(this.#message, collector, NO_RANDOM);
+    alone.route(this.#message, collector, ONLY_CHOICE);
     return collector.hasMatch;
   }
 

@@ -3,7 +3,7 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { type JsonValue, jsonText } from '../../broker/policies/json-value.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { noSuch } from '../../broker/port/broker-error.ts';
+import { invalid, noSuch } from '../../broker/port/broker-error.ts';
 import type { Identity } from '../../broker/port/identity.ts';
 import { failed } from '../../lib/result.ts';
 import type { Consent, NameInVhost } from '../../service-definitions/consent/consent.ts';
@@ -47,6 +47,20 @@ export abstract class AgreedWork {
   /** Returns an error if the setter may not start this work. */
   abstract refusalOf(parameter: Parameter, setter: Setter): Result<never> | undefined;
 
+  /** Returns why the work of a valid definition would reach nothing now. */
+  protected obstacleOf(_parameter: Parameter): string | undefined {
+    return undefined;
+  }
+
+  /** Returns why `set` would refuse the definition. Stored work may keep its obstacle, so it can still be changed, and set again. */
+  protected refusalToSet(parameter: Parameter, setter: Setter, isPaused: boolean): Result<never> | undefined {
+    const refused = this.refusalOf(parameter, setter);
+    if (refused !== undefined || isPaused) return refused;
+    const obstacle = this.obstacleOf(parameter);
+    const stored = this.#work.gateway.parameters.get(parameter);
+    return obstacle === undefined || obstacle === (stored && this.obstacleOf(stored)) ? undefined : invalid(obstacle);
+  }
+
   /** A node is a local client of itself, and any host name can lead to it. So such a URI would lend a local user to a remote policymaker. */
   protected refusalOfLogins(addresses: readonly AmqpAddress[]): Result<never> | undefined {
     const user = this.#work.loopbackUsers.find(name => addresses.some(({ login }) => login?.user === name));
@@ -66,7 +80,7 @@ export abstract class AgreedWork {
    */
   async set({ vhost, name }: NameInVhost, value: JsonValue, setter: Setter, isPaused = false): Promise<Result<void>> {
     const parameter = { vhost, component: this.component, name, value: jsonText(value) };
-    const refused = this.refusalOf(parameter, setter);
+    const refused = this.refusalToSet(parameter, setter, isPaused);
     if (refused !== undefined) return refused;
     const before = this.find({ vhost, name });
     if (before?.value === parameter.value && this.isPausedByOperator({ vhost, name })) return DONE;

@@ -6,6 +6,9 @@ import { unsupportedKey } from '../../broker/policies/policy-keys.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { notBeforeUpgrade } from '../../broker/port/broker-error.ts';
 import { failed } from '../../lib/result.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { SCHEDULE } from '../../service-definitions/schedule/definition.ts';
+import { openStepIn } from '../../service-definitions/schedule/due-times.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { parseShovel } from '../../service-definitions/shovel/definition.ts';
 
@@ -21,6 +24,10 @@ function laterPart(parameter: Parameter, version: number): string | undefined {
     const shovel = parseShovel(name, parseJson(value) ?? null);
     const later = shovel.ok ? shovel.value.source.table?.addresses.find(({ since }) => since > version) : undefined;
     return later && `sslmode=${later.sslMode}`;
+  }
+  if (component === SCHEDULE) {
+    const step = version < VERSIONS.v2_0_0 ? openStepIn(String(Object(parseJson(value)).cron)) : undefined;
+    return step && `the step '${step}'`;
   }
   const key =
     component === JOB_SETTINGS

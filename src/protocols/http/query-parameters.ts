@@ -48,6 +48,7 @@ const ATTEMPTS: QueryParameters = {
     'Whether a queue has its numbers of done and failed attempts in each half hour of the last day.',
   ],
 };
+const WEBHOOK_NAME: QueryParameters = { name: ['string', 'Only webhooks with this name are listed.'] };
 const PAUSED: QueryParameters = { paused: ['boolean', 'If true, only paused schedules are listed.'] };
 const IMPORT: QueryParameters = {
   ...SHOWN,
@@ -110,6 +111,8 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'GET queues/:vhost/:queue': ATTEMPTS,
   'GET schedules': PAUSED,
   'GET schedules/:vhost': PAUSED,
+  'GET warren/webhooks': WEBHOOK_NAME,
+  'GET warren/webhooks/:vhost': WEBHOOK_NAME,
   'GET warren/work-queues': PAGING,
   'GET warren/work-queues/:vhost': PAGING,
   'GET warren/additive-policies': PAGING,

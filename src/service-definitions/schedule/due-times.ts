@@ -20,6 +20,10 @@ export function intervalMs(text: string): number | undefined {
   return ms && ms % SECOND_MS === 0 ? ms : undefined;
 }
 
+/** Returns the first step of a cron expression that has no range, such as `0/15`. */
+export const openStepIn = (expression: string): string | undefined =>
+  expression.split(/[\s,]/).find(part => /^[^*?-]*\//.test(part));
+
 /** Due after each interval, counted from the second of the consent. */
 export class IntervalTimes implements DueTimes {
   readonly #beginMs: number;
@@ -66,7 +70,9 @@ export class CronTimes implements DueTimes {
 
   get #cron(): Cron {
     if (CronTimes.#parsed?.of !== this) {
-      const cron = new Cron(this.#expression, { timezone: this.#timezone, fixedTimeRule: 'no-wildcard', paused: true });
+      // `sloppyRanges` accepts steps without a range, such as `0/15`.
+      const options = { fixedTimeRule: 'no-wildcard', sloppyRanges: true, paused: true } as const;
+      const cron = new Cron(this.#expression, { ...options, timezone: this.#timezone });
       CronTimes.#parsed = { of: this, cron };
     }
     return CronTimes.#parsed.cron;

@@ -93,6 +93,12 @@ export class WebhookHosts {
     return isAllowed ? undefined : `'push.hosts' in the configuration of this node does not allow ${server.origin}`;
   }
 
+  /** Returns why a webhook may call none of its servers. It has none if each message names its own. */
+  refusalOfAll(servers: readonly Server[]): string | undefined {
+    const refusals = servers.map(server => this.refusalOf(server));
+    return refusals.includes(undefined) ? undefined : (refusals[0] ?? this.refusal);
+  }
+
   /** Whether the server is allowed by its name, or is an allowed IP address. */
   isListed(server: Server): boolean {
     return isIP(server.host) === 0 ? isNamed(server.host, this.#namesFor(server)) : this.allows(server, server.host);

@@ -150,8 +150,7 @@ export class Webhook {
         this.#spareWaiting();
       },
     });
-    const refusals = destination.addresses.map(address => hosts.refusalOf(address));
-    this.#refusal = refusals.includes(undefined) ? undefined : (refusals[0] ?? hosts.refusal);
+    this.#refusal = hosts.refusalOfAll(destination.addresses);
     if (this.#refusal === undefined) void this.#line.connect();
   }
 

@@ -29,6 +29,7 @@ export const HARMLESS_ROUTES = words(`
   POST bindings/:vhost/e/:source/q/:destination; DELETE bindings/:vhost/e/:source/q/:destination/:key
   POST bindings/:vhost/e/:source/e/:destination; DELETE bindings/:vhost/e/:source/e/:destination/:key
   POST warren/queues/:vhost/:queue/find; POST warren/queues/:vhost/:queue/history; POST warren/find; POST warren/find/:vhost
+  POST warren/schedules/:vhost/dry-run
   POST warren/trace-route/:vhost; POST warren/queue-use/:vhost; POST warren/cli/check-broker; POST warren/cli/explain-token
   PUT stream/super-streams/:vhost/:name; PUT exchanges/:vhost/:exchange; POST exchanges/:vhost/:exchange/publish
   PUT feature-flags/:flag/enable; PUT cluster-name; POST rebalance/queues; PUT warren/members/:node

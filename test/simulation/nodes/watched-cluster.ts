@@ -111,6 +111,7 @@ export function equip({ world }: ShellCluster, node: ShellNode, reported = NO_RO
     clock,
     nextTurn,
     agreedMs: () => cluster.members.wallMs(),
+    webhookRefusal: () => undefined,
     tasks: { ordered: () => tasks.check(), newId: () => `task-${++lastTask}` },
     openSession: vhost => broker.service!.openOperatorSession(vhost),
   };

@@ -232,7 +232,8 @@ class _Cluster:
             "routing_key": value["key"],
             "headers": value["properties"]["headers"],
         }
-        return bool(self._ask("POST", path_of("warren", "trace-route", self._vhost), message, "find a queue")["queues"])
+        trace = self._ask("POST", path_of("warren", "trace-route", self._vhost), message, "find a queue")
+        return bool(trace["queues"] or trace.get("refusing"))
 
     def set(self, name: str, value: Mapping[str, Any]) -> None:
         self._ask("PUT", path_of("parameters", "schedule", self._vhost, name), {"value": value}, f"set '{name}'")

@@ -36,11 +36,11 @@ const listProblems = action('management', async (call: Call) => {
 
 const trace = action(
   'management',
-  call => {
+  async call => {
     const vhost = vhostOf(call, true);
     const { exchange, routing_key: routingKey, headers } = call.body;
     const request = { vhost, exchange: exchangeNamed(exchange), routingKey, headers };
-    return ok(orRefuse(call.management.traceRoute(request)));
+    return ok(orRefuse(await call.management.traceRoute(request)));
   },
   fields({ exchange: text, routing_key: usually('', text), headers: table }),
 );

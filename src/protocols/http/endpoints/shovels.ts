@@ -3,6 +3,7 @@ import type { WebhookCounts } from '../../../broker/operators/shovel-row.ts';
 import { noSuch } from '../../../broker/port/broker-error.ts';
 import { SHOVEL } from '../../../service-definitions/shovel/consent.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
+import { MONITOR_OR_POLICYMAKER } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, flag, optional, text, usually } from '../requests/fields.ts';
@@ -87,6 +88,15 @@ const oneShovel = action('monitoring', async (call: Call) => {
   return ok(shovelJson(nodeOf(call), found));
 });
 
+/** RabbitMQ's routes for shovels are closed to policymakers, who may create webhooks. */
+const listWebhooks = action(MONITOR_OR_POLICYMAKER, async (call: Call) => {
+  const { name } = call.query;
+  const webhooks = (await shovelsFor(call)).filter(
+    one => one.definition?.destination.push !== undefined && one.name === (name ?? one.name),
+  );
+  return ok(visible(call, webhooks).map(one => shovelJson(nodeOf(call), one)));
+});
+
 /** The answer contains a secret, which the definition shows to the same users. */
 const secret = action(
   'policymaker',
@@ -121,7 +131,11 @@ const previewRemoval = action(deletion.tag, async (call: Call) =>
 
 const allShovels = { about: 'Lists the [shovels](operate/shovels.md) and their states', GET: listShovels };
 
+const allWebhooks = { about: 'Lists the [webhooks](use/webhooks.md) and their states', GET: listWebhooks };
+
 export const SHOVELS = declared({
+  '/warren/webhooks': allWebhooks,
+  '/warren/webhooks/:vhost': allWebhooks,
   '/shovels': allShovels,
   '/shovels/:vhost': allShovels,
   '/shovels/vhost/:vhost/:name': {

@@ -4,11 +4,21 @@ import { notAuthorised } from './refusal.ts';
 /** Users with this tag can read the audit trail. RabbitMQ does not have it. */
 const AUDITOR = 'auditor';
 
+/** Either of these tags is enough. */
+export const MONITOR_OR_POLICYMAKER = 'monitoring or policymaker';
+
 /**
  * A user's tags, ascending. Each includes the rights of those before it, but `policymaker` and `monitoring` do not include each other.
  * `auditor` includes only `management`.
  */
-export type Tag = 'user' | 'management' | 'policymaker' | 'monitoring' | 'administrator' | typeof AUDITOR;
+export type Tag =
+  | 'user'
+  | 'management'
+  | 'policymaker'
+  | 'monitoring'
+  | 'administrator'
+  | typeof AUDITOR
+  | typeof MONITOR_OR_POLICYMAKER;
 
 const TAGS: readonly Tag[] = ['management', 'policymaker', 'monitoring', 'administrator', AUDITOR];
 
@@ -16,6 +26,7 @@ const REFUSALS: Readonly<Record<Exclude<Tag, 'user'>, string>> = {
   management: 'Not management user',
   policymaker: 'Not policymaker user',
   monitoring: 'Not monitor user',
+  [MONITOR_OR_POLICYMAKER]: 'Not monitor or policymaker user',
   administrator: 'Not administrator user',
   auditor: "the audit trail is for users with the tag 'auditor' or 'administrator'",
 };
@@ -44,6 +55,7 @@ export class Caller {
   /** Every user has `user`, also one without tags. */
   has(tag: Tag): boolean {
     if (tag === 'user') return true;
+    if (tag === MONITOR_OR_POLICYMAKER) return hasTag(this.identity, 'monitoring', 'policymaker');
     return hasTag(this.identity, ...(tag === 'management' ? [...TAGS, VIEWER] : [tag]));
   }
 

@@ -43,8 +43,13 @@ beforeAll(async () => {
   expect(imported.ok && imported.value.filter(({ outcome }) => outcome !== 'created')).toEqual([]);
 });
 
-function traced(name: string, routingKey: string, headers: object = {}) {
-  const result = management.traceRoute({ vhost: '/', exchange: name, routingKey, headers: tableFromJson(headers) });
+async function traced(name: string, routingKey: string, headers: object = {}) {
+  const result = await management.traceRoute({
+    vhost: '/',
+    exchange: name,
+    routingKey,
+    headers: tableFromJson(headers),
+  });
   if (!result.ok) return { refused: result.error.code };
   const { steps, queues } = result.value;
   const text = (taken: boolean): string[] =>
@@ -53,8 +58,8 @@ function traced(name: string, routingKey: string, headers: object = {}) {
 }
 
 describe('where a message would go', () => {
-  it('is told hop by hop, through exchanges and with the binding that decides', () => {
-    expect(traced('in', 'order.new', { country: 'de' })).toEqual({
+  it('is told hop by hop, through exchanges and with the binding that decides', async () => {
+    expect(await traced('in', 'order.new', { country: 'de' })).toEqual({
       taken: [
         "in > orders: the binding key 'order.#' matches the routing key",
         "in > by-country: the binding key 'order.*' matches the routing key",
@@ -69,24 +74,24 @@ describe('where a message would go', () => {
     });
   });
 
-  it('ends where exchanges lead in a circle, and takes alternates and further keys', () => {
-    expect(traced('in', 'order.new', { country: 'at' }).queues).toEqual(['orders']);
-    const { taken, queues } = traced('in', 'other');
+  it('ends where exchanges lead in a circle, and takes alternates and further keys', async () => {
+    expect((await traced('in', 'order.new', { country: 'at' })).queues).toEqual(['orders']);
+    const { taken, queues } = await traced('in', 'other');
     expect(taken).toEqual([
       'in > rest: the alternate exchange: no binding takes the message',
       'rest > lost: a fanout exchange ignores the routing key',
     ]);
     expect(queues).toEqual(['lost']);
-    expect(traced('in', 'other', { CC: ['x.paid'] }).queues).toEqual(['audit']);
+    expect((await traced('in', 'other', { CC: ['x.paid'] })).queues).toEqual(['audit']);
   });
 
-  it('is told of the default exchange, of delays, and of nothing', () => {
-    expect(traced('', 'orders').queues).toEqual(['orders']);
-    expect(traced('', 'none')).toMatchObject({ others: [' > none: there is no queue of that name'], queues: [] });
-    expect(traced('later', 'k', { 'x-delay': 5000 })).toMatchObject({
+  it('is told of the default exchange, of delays, and of nothing', async () => {
+    expect((await traced('', 'orders')).queues).toEqual(['orders']);
+    expect(await traced('', 'none')).toMatchObject({ others: [' > none: there is no queue of that name'], queues: [] });
+    expect(await traced('later', 'k', { 'x-delay': 5000 })).toMatchObject({
       taken: ['later > later: delayed for 5000 ms (x-delay)', "later > orders: the binding key 'k' is the routing key"],
     });
-    expect(traced('hidden', 'k')).toEqual({ refused: 'access-refused' });
-    expect(traced('nowhere', 'k')).toEqual({ refused: 'no-exchange' });
+    expect(await traced('hidden', 'k')).toEqual({ refused: 'access-refused' });
+    expect(await traced('nowhere', 'k')).toEqual({ refused: 'no-exchange' });
   });
 });

@@ -246,6 +246,7 @@ describe('a shovel', () => {
       },
       nodeName: () => 'warren-0',
       checkBroker: async () => undefined,
+      webhookRefusal: () => undefined,
       releaseRemoteQueue: async () => {},
       loopbackUsers: [],
       authenticate: () => expect.unreachable(),
