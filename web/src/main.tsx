@@ -8,6 +8,7 @@ import './styles/jobs.css';
 import './styles/timeline.css';
 import './styles/topology.css';
 import './styles/webhooks.css';
+import './styles/schedules.css';
 import { App } from './app.tsx';
 
 render(<App />, document.body);

@@ -13,6 +13,8 @@ export interface PlaceGroup {
   readonly places: readonly Place[];
 }
 
+const isMonitorOrPolicymaker = (user: Session): boolean => isMonitor(user) || mayWritePolicies(user);
+
 export const MENU: readonly PlaceGroup[] = [
   {
     places: [
@@ -30,8 +32,8 @@ export const MENU: readonly PlaceGroup[] = [
       { path: 'exchanges', title: 'Exchanges' },
       { path: 'topology', title: 'Topology' },
       { path: 'trace', title: 'Trace a message' },
-      { path: 'schedules', title: 'Schedules', isFor: isMonitor },
-      { path: 'webhooks', title: 'Webhooks', isFor: isMonitor },
+      { path: 'schedules', title: 'Schedules', isFor: isMonitorOrPolicymaker },
+      { path: 'webhooks', title: 'Webhooks', isFor: isMonitorOrPolicymaker },
       { path: 'shovels', title: 'Shovels', isFor: isMonitor },
       { path: 'federation', title: 'Federation', isFor: isMonitor },
     ],

@@ -25,6 +25,7 @@ export function DefinitionsPage() {
     setAnswer(NO_ANSWER);
     try {
       const text = await textOf(file);
+      if (text.trim() === '') throw new Error(`${file.name} is empty.`);
       setChosen({ name: file.name, content: new Blob([text]), definitions: objectOf(text, file.name) });
     } catch (error) {
       setProblem(error instanceof Error ? error.message : String(error));

@@ -9,13 +9,13 @@ import { exchangeHref, exchangeTitle } from '../parts/bindings.tsx';
 import { ColumnChoice } from '../parts/column-choice.tsx';
 import { CsvButton, everyRow } from '../parts/csv-button.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
-import { AreaField, ChoiceField, objectOf, TextField, Tick } from '../parts/fields.tsx';
+import { AreaField, ChoiceField, NameField, objectOf, TextField, Tick } from '../parts/fields.tsx';
 import { Filter, NothingFound, useListQuery } from '../parts/filter.tsx';
 import { say } from '../parts/notices.tsx';
 import { useServerRows } from '../parts/server-rows.ts';
 import { Heading, Mark, Outdated, Page, Rate, Waiting } from '../parts/small.tsx';
 import { type Column, Table } from '../parts/table.tsx';
-import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
+import { useChosenVhost, usePickedVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 import { PolicyMarks } from './policies/marks.tsx';
 
 /** The field with the number of messages that reached no queue. */
@@ -136,7 +136,7 @@ const TYPES = [
 function DeclareExchange({ onClose, onDone }: { readonly onClose: () => void; readonly onDone: () => void }) {
   const chosen = useChosenVhost();
   const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(chosen || vhosts[0]!);
+  const [vhost, setVhost] = usePickedVhost(chosen);
   const [name, setName] = useState('');
   const [type, setType] = useState('topic');
   const [alternate, setAlternate] = useState('');
@@ -162,7 +162,7 @@ function DeclareExchange({ onClose, onDone }: { readonly onClose: () => void; re
       {vhosts.length > 1 && (
         <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
       )}
-      <TextField label="Name" value={name} onChange={setName} isRequired hasFocus />
+      <NameField label="Name" value={name} onChange={setName} isRequired hasFocus />
       <ChoiceField label="Type" value={type} onChange={setType} options={TYPES} />
       <TextField
         label="Alternate exchange"

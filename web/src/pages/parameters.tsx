@@ -3,11 +3,11 @@ import type { Parameter } from '../../../src/http-api/settings.ts';
 import { api, at, putNew } from '../lib/api.ts';
 import { type Polled, usePolled } from '../lib/polled.ts';
 import { FormDialog } from '../parts/dialog.tsx';
-import { AreaField, ChoiceField, jsonOf, TextField } from '../parts/fields.tsx';
+import { AreaField, ChoiceField, jsonOf, NameField } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
 import { ParameterRemoval } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
-import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
+import { useChosenVhost, usePickedVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 
 /** Components whose changes can delete data. Their own pages show a dry run first. */
 const WITH_DRY_RUN = ['operator_policy', 'additive_policy', 'job-settings'];
@@ -137,7 +137,7 @@ interface EditProps {
 function EditParameter({ parameter, isOfCluster, onClose, onDone }: EditProps) {
   const chosen = useChosenVhost();
   const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(chosen || vhosts[0]!);
+  const [vhost, setVhost] = usePickedVhost(chosen);
   const [component, setComponent] = useState('');
   const [name, setName] = useState('');
   const [text, setText] = useState(parameter === undefined ? '' : JSON.stringify(parameter.value, null, 2));
@@ -168,7 +168,7 @@ function EditParameter({ parameter, isOfCluster, onClose, onDone }: EditProps) {
               options={vhosts.map(one => [one, one])}
             />
           )}
-          <TextField
+          <NameField
             label="Component"
             value={component}
             onChange={setComponent}
@@ -179,7 +179,7 @@ function EditParameter({ parameter, isOfCluster, onClose, onDone }: EditProps) {
         </>
       )}
       {parameter === undefined && (
-        <TextField label="Name" value={name} onChange={setName} isRequired hasFocus={isOfCluster} />
+        <NameField label="Name" value={name} onChange={setName} isRequired hasFocus={isOfCluster} />
       )}
       <AreaField label="Value" value={text} onChange={setText} hint='Any JSON, such as {"a": 1} or "text"' />
     </FormDialog>

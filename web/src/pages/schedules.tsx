@@ -1,21 +1,22 @@
 import { useState } from 'preact/hooks';
 import type { Schedule } from '../../../src/http-api/services.ts';
-import { api, at, putNew } from '../lib/api.ts';
+import { api, at } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { dateTime, withDates } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { mayWritePolicies, useUser } from '../lib/user.ts';
 import { CsvButton } from '../parts/csv-button.tsx';
-import { FormDialog } from '../parts/dialog.tsx';
-import { AreaField, ChoiceField, objectOf, TextField } from '../parts/fields.tsx';
 import { complain, say } from '../parts/notices.tsx';
 import { ParameterRemoval } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
-import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
+import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
+import { EditSchedule } from './schedules/edit-schedule.tsx';
+import { definitionPath, type Place } from './schedules/schedule.ts';
 
-type Place = Pick<Schedule, 'vhost' | 'name'>;
+/** Definitions change rarely, and there can be thousands. */
+const BODIES_EVERY_MS = 60_000;
+const BODY_SHOWN_MAX = 200;
 
-const definitionPath = ({ vhost, name }: Place) => at('parameters/:component/:vhost/:name', 'schedule', vhost, name);
 const schedulePath = ({ vhost, name }: Place) => at('schedules/vhost/:vhost/:name', vhost, name);
 
 const local = (instant: string | undefined): string => (instant === undefined ? '' : dateTime(Date.parse(instant)));
@@ -53,79 +54,92 @@ const COLUMNS: readonly CsvColumn<Schedule>[] = [
   { title: 'Next', value: ({ next }) => next.join(' ') },
 ];
 
+const keyOf = ({ vhost, name }: { readonly vhost?: string; readonly name: string }) => JSON.stringify([vhost, name]);
+
 export function SchedulesPage() {
   const mayChange = mayWritePolicies(useUser());
   const vhost = useChosenVhost();
-  const { data, error, reload } = usePolled(vhost === '' ? 'schedules' : at('schedules/:vhost', vhost));
-  const [isAdding, setAdding] = useState(false);
+  const list = usePolled(vhost === '' ? 'schedules' : at('schedules/:vhost', vhost));
+  const { data, error } = list;
+  const definitions = usePolled(mayChange ? at('parameters/:component', 'schedule') : undefined, BODIES_EVERY_MS);
+  const bodies = new Map(definitions.data?.map(one => [keyOf(one), String(Object(one.value).body ?? '')]));
+  const reload = (): void => {
+    list.reload();
+    definitions.reload();
+  };
+  const [edited, setEdited] = useState<Place | 'new' | undefined>();
   return (
     <Page>
       <Heading title="Schedules" note="Messages that are published at set times">
         <VhostChoice />
-      </Heading>
-      <section class="panel">
-        <h2>
-          Schedules
-          {mayChange && (
-            <button type="button" class="quiet" onClick={() => setAdding(true)}>
-              New…
-            </button>
-          )}
-          {data !== undefined && data.length > 0 && (
-            <CsvButton name="schedules" columns={COLUMNS} rows={() => data} isQuiet />
-          )}
-        </h2>
-        {data === undefined ? <Waiting error={error} /> : <Outdated error={error} />}
-        {data?.length === 0 && <p class="empty">None yet.</p>}
-        {data !== undefined && data.length > 0 && (
-          <table class="plain stacks">
-            <thead>
-              <tr>
-                <th>Name</th>
-                <th>State</th>
-                <th>Times</th>
-                <th>To</th>
-                <th>Last</th>
-                <th>Next</th>
-                <ActionsTitle />
-              </tr>
-            </thead>
-            <tbody>
-              {data.map(schedule => (
-                <tr key={`${schedule.vhost} ${schedule.name}`}>
-                  <td>
-                    {schedule.name} {schedule.vhost !== '/' && <small>{schedule.vhost}</small>}
-                  </td>
-                  <td>
-                    <span class="whole">{schedule.state}</span>
-                    {schedule.reason !== undefined && <div class="value">{withDates(schedule.reason)}</div>}
-                  </td>
-                  <td class="value">
-                    <Times of={schedule} />
-                  </td>
-                  <td class="value">{whereTo(schedule)}</td>
-                  <td data-title="Last">{local(schedule.last)}</td>
-                  <td data-title="Next">
-                    <NextTimes times={schedule.next} />
-                  </td>
-                  <td class="number">{mayChange && <Buttons schedule={schedule} reload={reload} />}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
+        {data !== undefined && data.length > 0 && <CsvButton name="schedules" columns={COLUMNS} rows={() => data} />}
+        {mayChange && (
+          <button type="button" class="primary" onClick={() => setEdited('new')}>
+            New schedule…
+          </button>
         )}
-        {isAdding && <AddSchedule onClose={() => setAdding(false)} onDone={reload} />}
-      </section>
+      </Heading>
+      {data === undefined ? <Waiting error={error} /> : <Outdated error={error} />}
+      {data?.length === 0 && <p class="empty">None yet.</p>}
+      {data !== undefined && data.length > 0 && (
+        <table class="plain stacks schedules">
+          <thead>
+            <tr>
+              <th>Name</th>
+              <th>State</th>
+              <th>Times</th>
+              <th>To</th>
+              <th>Last</th>
+              <th>Next</th>
+              <ActionsTitle />
+            </tr>
+          </thead>
+          <tbody>
+            {data.map(schedule => (
+              <tr key={keyOf(schedule)}>
+                <td>
+                  {schedule.name} {schedule.vhost !== '/' && <small>{schedule.vhost}</small>}
+                </td>
+                <td>
+                  <span class="whole">{schedule.state}</span>
+                  {schedule.reason !== undefined && <div class="value">{withDates(schedule.reason)}</div>}
+                </td>
+                <td class="value">
+                  <Times of={schedule} />
+                </td>
+                <td class="value">
+                  {whereTo(schedule)}
+                  <Body of={bodies.get(keyOf(schedule))} />
+                </td>
+                <td data-title="Last">{local(schedule.last)}</td>
+                <td data-title="Next">
+                  <NextTimes times={schedule.next} />
+                </td>
+                <td class="number whole">
+                  {mayChange && <Buttons schedule={schedule} reload={reload} onEdit={() => setEdited(schedule)} />}
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {edited !== undefined && (
+        <EditSchedule
+          schedule={edited === 'new' ? undefined : edited}
+          onClose={() => setEdited(undefined)}
+          onDone={reload}
+        />
+      )}
     </Page>
   );
 }
 
 /** An interval is the same in every time zone. */
 function Times({ of: { times = '', zone } }: { readonly of: Schedule }) {
-  if (times !== '' && !times.includes(' ')) return <>every {times}</>;
+  if (times !== '' && !/ |^@/.test(times)) return <>every {times}</>;
   return (
     <>
-      {times} {zone !== undefined && <small>{zone}</small>}
+      {times} {zone !== undefined && <small class="below">{zone}</small>}
     </>
   );
 }
@@ -142,7 +156,17 @@ function NextTimes({ times: [first, ...later] }: { readonly times: readonly stri
   );
 }
 
-function Buttons({ schedule, reload }: { readonly schedule: Schedule; readonly reload: () => void }) {
+/** The beginning of the body. The form has all of it. */
+const Body = ({ of: body }: { readonly of: string | undefined }) =>
+  body ? <small class="below">{body.slice(0, BODY_SHOWN_MAX)}</small> : null;
+
+interface ButtonsProps {
+  readonly schedule: Schedule;
+  readonly reload: () => void;
+  readonly onEdit: () => void;
+}
+
+function Buttons({ schedule, reload, onEdit }: ButtonsProps) {
   const [isRemoving, setRemoving] = useState(false);
   const word = schedule.state === 'paused' ? 'resume' : 'pause';
   return (
@@ -152,6 +176,9 @@ function Buttons({ schedule, reload }: { readonly schedule: Schedule; readonly r
       </button>
       <button type="button" class="quiet" onClick={() => void change(schedule, word, reload)}>
         {word === 'resume' ? 'Resume' : 'Pause'}
+      </button>
+      <button type="button" class="quiet" onClick={onEdit}>
+        Change…
       </button>
       <button type="button" class="quiet" onClick={() => setRemoving(true)}>
         Remove…
@@ -172,35 +199,5 @@ function RemoveSchedule({ schedule, ...dialog }: RemoveProps) {
     <ParameterRemoval path={definitionPath(schedule)} what={`schedule ${schedule.name}`} {...dialog}>
       <p>It publishes no more messages. Messages that it has already published stay in their queues.</p>
     </ParameterRemoval>
-  );
-}
-
-const EXAMPLE = { cron: '0 3 * * *', zone: 'UTC', key: 'jobs', body: 'nightly' };
-
-function AddSchedule({ onClose, onDone }: { readonly onClose: () => void; readonly onDone: () => void }) {
-  const chosen = useChosenVhost();
-  const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(chosen || vhosts[0]!);
-  const [name, setName] = useState('');
-  const [definition, setDefinition] = useState(JSON.stringify(EXAMPLE, null, 2));
-  const run = async (): Promise<void> => {
-    const value = objectOf(definition, 'Definition');
-    await putNew(`a schedule called ${name}`, definitionPath({ vhost, name }), { value });
-    onDone();
-    say(`Created ${name}.`);
-  };
-  return (
-    <FormDialog title="New schedule" action="Create" run={run} onClose={onClose}>
-      {vhosts.length > 1 && (
-        <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
-      )}
-      <TextField label="Name" value={name} onChange={setName} isRequired hasFocus />
-      <AreaField
-        label="Definition"
-        value={definition}
-        onChange={setDefinition}
-        hint="As JSON: cron or every, an exchange (none: the queue that key names), key, body."
-      />
-    </FormDialog>
   );
 }

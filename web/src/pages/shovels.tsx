@@ -6,10 +6,10 @@ import { count, plural } from '../lib/format.ts';
 import { mayWritePolicies, useUser } from '../lib/user.ts';
 import { CsvButton } from '../parts/csv-button.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
-import { AreaField, ChoiceField, objectOf, TextField } from '../parts/fields.tsx';
+import { AreaField, ChoiceField, NameField, objectOf } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
 import { ActionsTitle, Count, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
-import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
+import { useChosenVhost, usePickedVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 import { ShovelButtons } from './shovels/buttons.tsx';
 import { definitionPath, isWebhook, useShovels, webhookHref } from './shovels/shovel.ts';
 
@@ -125,7 +125,7 @@ const EXAMPLE = {
 function AddShovel({ onClose, onDone }: { readonly onClose: () => void; readonly onDone: () => void }) {
   const chosen = useChosenVhost();
   const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(chosen || vhosts[0]!);
+  const [vhost, setVhost] = usePickedVhost(chosen);
   const [name, setName] = useState('');
   const [definition, setDefinition] = useState(JSON.stringify(EXAMPLE, null, 2));
   const run = async (): Promise<void> => {
@@ -139,7 +139,7 @@ function AddShovel({ onClose, onDone }: { readonly onClose: () => void; readonly
       {vhosts.length > 1 && (
         <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
       )}
-      <TextField label="Name" value={name} onChange={setName} isRequired hasFocus />
+      <NameField label="Name" value={name} onChange={setName} isRequired hasFocus />
       <AreaField
         label="Definition"
         value={definition}

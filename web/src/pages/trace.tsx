@@ -111,13 +111,19 @@ export function TracePage() {
   );
 }
 
-function Answer({ vhost, trace: { steps, queues, outcome } }: { readonly vhost: string; readonly trace: RouteTrace }) {
+function Answer({ vhost, trace }: { readonly vhost: string; readonly trace: RouteTrace }) {
+  const { steps, queues, refusing = [], outcome } = trace;
   const taken = steps.filter(step => step.taken);
   const others = steps.filter(step => !step.taken);
   return (
     <section class="answer">
-      <p class={queues.length === 0 ? 'health warning' : 'health good'} role="status">
+      <p class={queues.length === 0 || refusing.length > 0 ? 'health warning' : 'health good'} role="status">
         <b>{outcome}</b>
+        {refusing.map(name => (
+          <a key={name} class="mark bad" href={href(['queues', vhost, name])}>
+            {name}
+          </a>
+        ))}
         {queues.map(name => (
           <a key={name} class="mark policy" href={href(['queues', vhost, name])}>
             {name}
@@ -130,7 +136,7 @@ function Answer({ vhost, trace: { steps, queues, outcome } }: { readonly vhost: 
         ))}
       </ol>
       {others.length > 0 && (
-        <details open={queues.length === 0}>
+        <details open={queues.length + refusing.length === 0}>
           <summary>{plural(others.length, 'route')} not taken, and why</summary>
           <ol class="steps not">
             {others.map((step, i) => (

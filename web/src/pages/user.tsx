@@ -1,12 +1,14 @@
 import { useState } from 'preact/hooks';
 import type { UserRow } from '../../../src/http-api/access.ts';
 import { api, at } from '../lib/api.ts';
+import { plural } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { go, href } from '../lib/route.ts';
 import { isAdministrator, useUser } from '../lib/user.ts';
 import { FormDialog } from '../parts/dialog.tsx';
-import { TextField } from '../parts/fields.tsx';
+import { TextField, Tick } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
+import { useRowCount } from '../parts/removal.tsx';
 import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { Permissions, TopicPermissions } from './user/permissions.tsx';
 import { TagChoice } from './user/records.tsx';
@@ -84,10 +86,18 @@ interface ActionProps {
 
 function SetPassword({ user: { name, tags }, onClose, onDone }: ActionProps) {
   const [password, setPassword] = useState('');
+  const [isClosing, setClosing] = useState(false);
+  const connections = at('connections/username/:user', name);
+  const open = useRowCount(connections, '');
+  const isOwn = useUser().name === name;
   const run = async (): Promise<void> => {
+    const close = () => api('DELETE', connections);
+    // A user's own new password ends the session. For other users it comes first, so that no client reconnects with the old one.
+    if (isClosing && isOwn) await close();
     await api('PUT', at('users/:user', name), { tags, password });
+    if (isClosing && !isOwn) await close();
     onDone();
-    say(`${name} has a new password.`);
+    say(`${name} has a new password.${isClosing ? ' Its connections were closed.' : ''}`);
   };
   return (
     <FormDialog title={`New password for ${name}`} action="Set the password" run={run} onClose={onClose}>
@@ -100,6 +110,17 @@ function SetPassword({ user: { name, tags }, onClose, onDone }: ActionProps) {
         isRequired
         hasFocus
       />
+      <p>
+        Open connections stay logged in with the old password.
+        {open !== undefined && ` The user has ${open === 0 ? 'none' : plural(open, 'connection')} now.`}
+      </p>
+      <Tick label={`Close the connections of ${name}`} isOn={isClosing} onChange={setClosing} />
+      {isClosing && isOwn && (
+        <p class="warning">
+          They are closed first, because your own session ends with the change. A client that reconnects at once can
+          stay.
+        </p>
+      )}
     </FormDialog>
   );
 }

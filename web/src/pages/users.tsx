@@ -5,13 +5,13 @@ import { usePolled } from '../lib/polled.ts';
 import { go, href } from '../lib/route.ts';
 import { CsvButton, everyRow } from '../parts/csv-button.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
-import { ChoiceField, TextField } from '../parts/fields.tsx';
+import { ChoiceField, NameField, TextField } from '../parts/fields.tsx';
 import { Filter, NothingFound, useListQuery } from '../parts/filter.tsx';
 import { say } from '../parts/notices.tsx';
 import { useServerRows } from '../parts/server-rows.ts';
 import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { type Column, Table } from '../parts/table.tsx';
-import { useVhosts } from '../parts/vhosts.tsx';
+import { usePickedVhost, useVhosts } from '../parts/vhosts.tsx';
 import { PRESETS, type Preset } from './user/presets.ts';
 import { TagChoice } from './user/records.tsx';
 
@@ -82,8 +82,7 @@ function NewUser({ onClose, onDone }: { readonly onClose: () => void; readonly o
   const [name, setName] = useState('');
   const [password, setPassword] = useState('');
   const [preset, setPreset] = useState<Preset>('all');
-  const [chosen, setVhost] = useState<string | undefined>();
-  const vhost = chosen ?? vhosts[0]!;
+  const [vhost, setVhost] = usePickedVhost();
   const [tags, setTags] = useState<readonly string[]>([]);
   const run = async (): Promise<void> => {
     const { patterns, tags: needed } = PRESETS[preset];
@@ -95,7 +94,7 @@ function NewUser({ onClose, onDone }: { readonly onClose: () => void; readonly o
   };
   return (
     <FormDialog title="New user" action="Create" run={run} onClose={onClose}>
-      <TextField label="Name" value={name} onChange={setName} isRequired hasFocus />
+      <NameField label="Name" value={name} onChange={setName} isRequired hasFocus />
       <TextField
         label="Password"
         type="password"

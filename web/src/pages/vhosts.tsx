@@ -7,7 +7,7 @@ import { usePolled } from '../lib/polled.ts';
 import { BoundedDialog, useLook } from '../parts/bounded.tsx';
 import { CsvButton } from '../parts/csv-button.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
-import { ChoiceField, TextField } from '../parts/fields.tsx';
+import { ChoiceField, NameField, TextField } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 
@@ -128,7 +128,7 @@ function EditVhost({ vhost, limits, onClose, onDone }: EditProps) {
       run={run}
       onClose={onClose}
     >
-      {vhost === undefined && <TextField label="Name" value={name} onChange={setName} isRequired hasFocus />}
+      {vhost === undefined && <NameField label="Name" value={name} onChange={setName} isRequired hasFocus />}
       <TextField label="Description" value={description} onChange={setDescription} />
       <ChoiceField
         label="Default queue type"

@@ -6,7 +6,7 @@ import { href } from '../lib/route.ts';
 import { mayWritePolicies, useUser } from '../lib/user.ts';
 import { Figure, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { ShovelButtons } from './shovels/buttons.tsx';
-import { isWebhook, type Place } from './shovels/shovel.ts';
+import type { Place } from './shovels/shovel.ts';
 import { EditWebhook } from './webhooks/edit-webhook.tsx';
 import { Endpoints } from './webhooks/endpoints.tsx';
 import { Source, WebhookState } from './webhooks/marks.tsx';
@@ -16,7 +16,10 @@ const SINCE_START = 'Since the webhook last started';
 
 export function WebhookPage({ vhost, name }: Place) {
   const mayChange = mayWritePolicies(useUser());
-  const { data: webhook, error, reload } = usePolled(at('shovels/vhost/:vhost/:name', vhost, name));
+  const { data, error, reload } = usePolled(
+    `${at('warren/webhooks/:vhost', vhost)}?name=${encodeURIComponent(name)}` as const,
+  );
+  const webhook = data?.[0];
   const [isEditing, setEditing] = useState(false);
   const title = (
     <>
@@ -26,7 +29,7 @@ export function WebhookPage({ vhost, name }: Place) {
       {name}
     </>
   );
-  const isMissing = error?.status === 404 || (webhook !== undefined && !isWebhook(webhook));
+  const isMissing = error?.status === 404 || data?.length === 0;
   if (webhook === undefined || isMissing) {
     return (
       <Page>

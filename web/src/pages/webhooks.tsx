@@ -1,9 +1,11 @@
 import { useState } from 'preact/hooks';
 import type { Shovel } from '../../../src/http-api/services.ts';
+import { at } from '../lib/api.ts';
+import { usePolled } from '../lib/polled.ts';
 import { mayWritePolicies, useUser } from '../lib/user.ts';
 import { Count, Heading, Outdated, Page, Rate, Waiting } from '../parts/small.tsx';
-import { VhostChoice } from '../parts/vhosts.tsx';
-import { isWebhook, useShovels, webhookHref } from './shovels/shovel.ts';
+import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
+import { webhookHref } from './shovels/shovel.ts';
 import { EditWebhook } from './webhooks/edit-webhook.tsx';
 import { Answer, endpointsOf } from './webhooks/endpoints.tsx';
 import { Source, WebhookState } from './webhooks/marks.tsx';
@@ -11,9 +13,13 @@ import { Source, WebhookState } from './webhooks/marks.tsx';
 /** The shovels whose destinations are HTTP endpoints. */
 export function WebhooksPage() {
   const mayChange = mayWritePolicies(useUser());
-  const { data, error, reload } = useShovels();
+  const vhost = useChosenVhost();
+  const {
+    data: webhooks,
+    error,
+    reload,
+  } = usePolled(vhost === '' ? 'warren/webhooks' : at('warren/webhooks/:vhost', vhost));
   const [isAdding, setAdding] = useState(false);
-  const webhooks = data?.filter(isWebhook);
   return (
     <Page>
       <Heading title="Webhooks" note="They send the messages of a queue to HTTP endpoints">

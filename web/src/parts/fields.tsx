@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { fromJsonText } from '../../../src/lib/exact-json.ts';
 
 interface Common {
@@ -82,6 +82,16 @@ export function TextField(props: TextProps) {
       {hint !== undefined && <small>{hint}</small>}
     </div>
   );
+}
+
+/** A field whose value has no spaces at its ends. They come with pasted text, and nobody sees them afterwards. */
+export function NameField({ value, onChange, ...field }: TextProps) {
+  const [typed, setTyped] = useState(value);
+  const change = (text: string): void => {
+    setTyped(text);
+    onChange(text.trim());
+  };
+  return <TextField {...field} value={typed.trim() === value ? typed : value} onChange={change} />;
 }
 
 export function AreaField({ label, value, onChange, hint, rows = 5 }: Common & { readonly rows?: number }) {

@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks';
 import { usePolled } from '../lib/polled.ts';
 import { refine, useRoute, vhostIn } from '../lib/route.ts';
 
@@ -20,6 +21,13 @@ export function useOneVhost(): string {
   const chosen = vhostIn(useRoute());
   const vhosts = useVhosts();
   return chosen ?? vhosts[0]!;
+}
+
+/** The virtual host of a form. Until the user picks one, it is `usual`, or else the first one, also if the list arrives later. */
+export function usePickedVhost(usual = ''): readonly [string, (vhost: string) => void] {
+  const [picked, setPicked] = useState('');
+  const [first] = useVhosts();
+  return [picked || usual || first!, setPicked];
 }
 
 /** Limits lists to one virtual host, and says so. Shown if there are at least two. */

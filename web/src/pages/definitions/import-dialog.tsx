@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import type { ImportAnswer } from '../../../../src/http-api/settings.ts';
+import type { ImportAnswer, ImportOutcome } from '../../../../src/http-api/settings.ts';
 import { api, at } from '../../lib/api.ts';
 import { count, namesText, plural } from '../../lib/format.ts';
 import { BoundedDialog, useLook } from '../../parts/bounded.tsx';
@@ -27,6 +27,12 @@ const OF_VHOSTS: readonly Part[] = [
   ['queues', 'queue'],
   ['bindings', 'binding'],
 ];
+
+const IMPORTED: readonly ImportOutcome[] = ['created', 'updated', 'existed'];
+const SKIPPED: readonly ImportOutcome[] = ['differs', 'unsupported', 'dangling'];
+
+const countOf = (answer: ImportAnswer | undefined, outcomes: readonly ImportOutcome[]): number =>
+  outcomes.reduce((sum, outcome) => sum + (answer?.counts[outcome] ?? 0), 0);
 
 export interface DefinitionsFile {
   readonly name: string;
@@ -72,18 +78,29 @@ export function ImportDialog({ file, onClose, onDone }: ImportProps) {
   const path = vhost === '' ? 'definitions' : at('definitions/:vhost', vhost);
   const target = vhost === '' ? 'the whole cluster' : `the virtual host ${vhost}`;
   const look = useLook(path, signal => api('POST', `warren/${path}/dry-run`, file.content, signal));
+  const isUseful = countOf(look.answer, IMPORTED) > 0;
   return (
     <BoundedDialog
       title={`Import ${file.name} into ${target}?`}
       action="Import"
       isDangerous={look.answer?.deletes_data === true}
       isWhole
-      isReady={Object.keys(look.answer?.counts ?? {}).length > 0}
+      isReady={isUseful}
       look={look}
-      losses={<Warnings of={look.answer?.warnings ?? []} />}
+      losses={
+        look.answer && (
+          <Warnings
+            of={isUseful ? look.answer.warnings : [`the file has nothing that can be imported into ${target}`]}
+          />
+        )
+      }
       run={async (answer, bound) => {
-        onDone((await api('POST', `${path}?results=true&${bound(answer).query}`, file.content))!);
-        say(`Imported ${file.name} into ${target}.`);
+        const done = (await api('POST', `${path}?results=true&${bound(answer).query}`, file.content))!;
+        const skipped = countOf(done, SKIPPED);
+        onDone(done);
+        say(
+          `Imported ${file.name} into ${target}${skipped > 0 ? `, except for ${plural(skipped, 'entry', 'entries')}` : ''}.`,
+        );
       }}
       onClose={onClose}
     >

@@ -4,9 +4,9 @@ import { api, putNew, textOf } from '../../lib/api.ts';
 import { capitalized } from '../../lib/format.ts';
 import { useRoute } from '../../lib/route.ts';
 import { BoundedDialog, useLook } from '../../parts/bounded.tsx';
-import { AreaField, ChoiceField, objectOf, TextField, Tick } from '../../parts/fields.tsx';
+import { AreaField, ChoiceField, NameField, objectOf, TextField, Tick } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
-import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
+import { useChosenVhost, usePickedVhost, useVhosts } from '../../parts/vhosts.tsx';
 import { ArgumentFields, argumentsOf, type Typed, usePolicySettings } from '../queues/argument-fields.tsx';
 import { type Kind, pathOf } from './policy.ts';
 import { askPreview, PolicyPreview, Warnings } from './preview.tsx';
@@ -65,7 +65,7 @@ function PolicyForm({
   const { limit_in: asked } = useRoute().query;
   const chosen = useChosenVhost();
   const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(policy?.vhost ?? (asked || chosen || vhosts[0]!));
+  const [vhost, setVhost] = usePickedVhost(policy?.vhost ?? (asked || chosen));
   // A limit for some queues must not displace their other policy.
   const [kind, setKind] = useState(limited === undefined ? given : 'additive-policies');
   const [name, setName] = useState(policy?.name ?? (limited === undefined ? '' : nameFor(limited)));
@@ -111,7 +111,7 @@ function PolicyForm({
         <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
       )}
       {policy === undefined && (
-        <TextField label="Name" value={name} onChange={setName} isRequired hasFocus={limited === undefined} />
+        <NameField label="Name" value={name} onChange={setName} isRequired hasFocus={limited === undefined} />
       )}
       <TextField
         label="Pattern"

@@ -2,9 +2,9 @@ import { useState } from 'preact/hooks';
 import type { SharedLimit } from '../../../../src/http-api/settings.ts';
 import { api, at } from '../../lib/api.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
-import { ChoiceField, TextField } from '../../parts/fields.tsx';
+import { ChoiceField, NameField, TextField } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
-import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
+import { useChosenVhost, usePickedVhost, useVhosts } from '../../parts/vhosts.tsx';
 
 type Place = Pick<SharedLimit, 'vhost' | 'name'>;
 type Values = Pick<SharedLimit, 'per_second' | 'at_once'>;
@@ -40,8 +40,7 @@ export function EditSharedLimit({ limit, wanted, onClose, onDone }: EditProps) {
   const place = limit ?? wanted;
   const chosen = useChosenVhost();
   const vhosts = useVhosts();
-  const [picked, setVhost] = useState(place?.vhost ?? chosen);
-  const vhost = picked || vhosts[0]!;
+  const [vhost, setVhost] = usePickedVhost(place?.vhost ?? chosen);
   const [name, setName] = useState(place?.name ?? '');
   const [perSecond, setPerSecond] = useState(String(limit?.per_second ?? ''));
   const [atOnce, setAtOnce] = useState(String(limit?.at_once ?? ''));
@@ -64,7 +63,7 @@ export function EditSharedLimit({ limit, wanted, onClose, onDone }: EditProps) {
         <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
       )}
       {place === undefined && (
-        <TextField
+        <NameField
           label="Name"
           value={name}
           onChange={setName}

@@ -77,7 +77,7 @@ export function DeleteQueue({ queue: { vhost, name }, onClose }: Omit<ActionProp
       action="Delete the queue"
       isDangerous
       isWhole
-      isReady={!needsName || typed.trim() === name}
+      isReady={!needsName || typed.trim() === name.trim()}
       look={look}
       run={async ({ parts: [part] }, bound) => {
         await api('DELETE', `${at('queues/:vhost/:queue', vhost, name)}?${bound(part!).query}`);

@@ -3,9 +3,9 @@ import type { DeclaredJobQueue } from '../../../../src/http-api/settings.ts';
 import { ApiError, at, putNew, textOf } from '../../lib/api.ts';
 import { go } from '../../lib/route.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
-import { AreaField, ChoiceField, objectOf, TextField } from '../../parts/fields.tsx';
+import { AreaField, ChoiceField, NameField, objectOf } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
-import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
+import { useChosenVhost, usePickedVhost, useVhosts } from '../../parts/vhosts.tsx';
 import { ArgumentFields, argumentsOf, type Typed, useQueueArguments } from './argument-fields.tsx';
 import { failedQueue, NO_RETRIES, RetryFields, retryArguments } from './retries.tsx';
 
@@ -36,7 +36,7 @@ async function makeIfMissing(vhost: string, name: string): Promise<void> {
 export function DeclareQueue({ onClose, onDone }: DeclareProps) {
   const chosen = useChosenVhost();
   const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(chosen || vhosts[0]!);
+  const [vhost, setVhost] = usePickedVhost(chosen);
   const [name, setName] = useState('');
   const [kind, setKind] = useState('quorum');
   const [typed, setTyped] = useState<Typed>({});
@@ -79,7 +79,7 @@ export function DeclareQueue({ onClose, onDone }: DeclareProps) {
       {vhosts.length > 1 && (
         <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
       )}
-      <TextField label="Name" value={name} onChange={setName} isRequired hasFocus />
+      <NameField label="Name" value={name} onChange={setName} isRequired hasFocus />
       <ChoiceField label="Type" value={kind} onChange={setKind} options={KINDS} />
       {kind === 'quorum' && <RetryFields of={retries} name={name} onChange={setRetries} />}
       {isJobs ? (

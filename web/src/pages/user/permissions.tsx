@@ -6,11 +6,11 @@ import { plural } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { CsvButton } from '../../parts/csv-button.tsx';
 import { FormDialog } from '../../parts/dialog.tsx';
-import { ChoiceField, TextField } from '../../parts/fields.tsx';
+import { ChoiceField, NameField, TextField } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
 import { Removal, useRowCount } from '../../parts/removal.tsx';
 import { ActionsTitle, Waiting } from '../../parts/small.tsx';
-import { useVhosts } from '../../parts/vhosts.tsx';
+import { usePickedVhost, useVhosts } from '../../parts/vhosts.tsx';
 import { ALL } from './presets.ts';
 
 interface UserProps {
@@ -89,6 +89,7 @@ export function Permissions({ user }: UserProps) {
         <EditPermission
           user={user}
           permission={edited === 'new' ? undefined : edited}
+          taken={data?.map(({ vhost }) => vhost) ?? []}
           onClose={() => setEdited(undefined)}
           onDone={reload}
         />
@@ -151,9 +152,14 @@ interface EditProps<Edited> extends UserProps {
   readonly onDone: () => void;
 }
 
-function EditPermission({ user, permission, onClose, onDone }: EditProps<Permission>) {
+interface PermissionProps extends EditProps<Permission> {
+  /** The virtual hosts in which the user has permissions. */
+  readonly taken: readonly string[];
+}
+
+function EditPermission({ user, permission, taken, onClose, onDone }: PermissionProps) {
   const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(permission?.vhost ?? vhosts[0]!);
+  const [vhost, setVhost] = usePickedVhost(permission?.vhost ?? vhosts.find(one => !taken.includes(one)));
   const [patterns, setPatterns] = useState<typeof ALL>(permission ?? ALL);
   const { configure, write, read } = patterns;
   const run = async (): Promise<void> => {
@@ -251,7 +257,7 @@ interface AddProps extends Omit<EditProps<never>, 'permission'> {
 
 function AddTopicPermission({ user, known, onClose, onDone }: AddProps) {
   const vhosts = useVhosts();
-  const [vhost, setVhost] = useState(vhosts[0]!);
+  const [vhost, setVhost] = usePickedVhost();
   const [exchange, setExchange] = useState('amq.topic');
   const [write, setWrite] = useState('.*');
   const [read, setRead] = useState('.*');
@@ -268,7 +274,7 @@ function AddTopicPermission({ user, known, onClose, onDone }: AddProps) {
       {vhosts.length > 1 && (
         <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
       )}
-      <TextField label="Topic exchange" value={exchange} onChange={setExchange} isRequired hasFocus />
+      <NameField label="Topic exchange" value={exchange} onChange={setExchange} isRequired hasFocus />
       <TextField label="Write" value={write} onChange={setWrite} hint="Routing keys for publishing" />
       <TextField label="Read" value={read} onChange={setRead} hint="Binding keys for queues" />
     </FormDialog>

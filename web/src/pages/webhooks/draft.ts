@@ -13,7 +13,7 @@ export interface Draft {
   readonly areHeadersRemoved: boolean;
   readonly timeout: string;
   readonly calls: string;
-  /** The login with which the webhook reads its queue. Empty: the stored one, or none. */
+  /** The login with which the webhook reads its queue. The stored user keeps its password if that is empty. */
   readonly user: string;
   readonly password: string;
 }
@@ -30,7 +30,7 @@ export function draftOf(stored: Definition): Draft {
     areHeadersRemoved: false,
     timeout: text('dest-timeout'),
     calls: text('src-prefetch-count') || text('prefetch-count'),
-    user: '',
+    user: userOf(stored),
     password: '',
   };
 }
@@ -38,15 +38,20 @@ export function draftOf(stored: Definition): Draft {
 /** The virtual host in the URI of a source. It can differ from the one that has the definition. */
 export const vhostOfSource = (uri: string): string => decodeURIComponent(/\/\/[^/?]*\/([^?]+)/.exec(uri)?.[1] ?? '/');
 
-/** Whether the source is read with the permissions of a user. Only administrators may set other webhooks. */
-export const hasLogin = (stored: Definition): boolean => listIn(stored, 'src-uri').some(uri => uri.includes('@'));
+/** The scheme of a URI, and the user of its login. */
+const LOGIN = /^(\w+:\/\/)(?:([^/?#:]*)(?::[^/?#]*)?@)?/;
+
+/** The user with whose permissions the source is read. Only administrators may set a webhook without one. */
+export const userOf = (stored: Definition): string =>
+  decodeURIComponent(LOGIN.exec(listIn(stored, 'src-uri')[0] ?? '')?.[2] ?? '');
 
 function sourceOf({ user, password }: Draft, stored: Definition, vhost: string): unknown {
-  const [uri] = listIn(stored, 'src-uri');
-  if (user === '' && uri !== undefined) return stored['src-uri'];
+  const uris = listIn(stored, 'src-uri');
+  if (uris.length > 0 && user === userOf(stored) && password === '') return stored['src-uri'];
   const login = user === '' ? '' : `${encodeURIComponent(user)}:${encodeURIComponent(password)}@`;
-  const source = uri === undefined ? vhost : vhostOfSource(uri);
-  return `amqp://${login}${source === '/' ? '' : `/${encodeURIComponent(source)}`}`;
+  if (uris.length === 0) return `amqp://${login}${vhost === '/' ? '' : `/${encodeURIComponent(vhost)}`}`;
+  const changed = uris.map(uri => uri.replace(LOGIN, (_, scheme) => scheme + login));
+  return changed.length === 1 ? changed[0] : changed;
 }
 
 /** Undefined: the node keeps the stored headers, unless the host changes. */

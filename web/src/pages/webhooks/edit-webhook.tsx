@@ -1,17 +1,17 @@
 import { useState } from 'preact/hooks';
 import type { Shovel } from '../../../../src/http-api/services.ts';
-import { api, putNew } from '../../lib/api.ts';
+import { api, at, putNew } from '../../lib/api.ts';
 import { go } from '../../lib/route.ts';
 import { isAdministrator, useUser } from '../../lib/user.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
-import { AreaField, ChoiceField, TextField, Tick } from '../../parts/fields.tsx';
+import { AreaField, ChoiceField, NameField, TextField, Tick } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
 import { Waiting } from '../../parts/small.tsx';
-import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
+import { useChosenVhost, usePickedVhost, useVhosts } from '../../parts/vhosts.tsx';
 import { useQueueNames } from '../queue/queue-names.ts';
 import { type Definition, useDefinition } from '../shovels/definition.ts';
 import { definitionPath } from '../shovels/shovel.ts';
-import { type Draft, definitionOf, draftOf, hasLogin } from './draft.ts';
+import { type Draft, definitionOf, draftOf, userOf } from './draft.ts';
 
 const KINDS = [
   ['url', 'One URL for all messages'],
@@ -29,22 +29,25 @@ interface EditProps {
 export function EditWebhook({ webhook, onClose, onDone }: EditProps) {
   const chosen = useChosenVhost();
   const vhosts = useVhosts();
-  const [picked, setVhost] = useState(webhook?.vhost ?? chosen);
-  const vhost = picked || vhosts[0]!;
+  const [vhost, setVhost] = usePickedVhost(webhook?.vhost ?? chosen);
   const [name, setName] = useState(webhook?.name ?? '');
   const { definition, error } = useDefinition(webhook);
   const stored = definition ?? {};
   const [typed, setTyped] = useState<Partial<Draft>>({});
   const draft = { ...draftOf(stored), ...typed };
   const isReady = webhook === undefined || definition !== undefined;
+  // What the button says must not change while the dialog is open.
+  const [isPaused] = useState(webhook?.exact_state === 'paused');
   const run = async (): Promise<void> => {
     const [path, value] = [definitionPath({ vhost, name }), definitionOf(draft, stored, vhost)];
     await (webhook ? api('PUT', path, { value }) : putNew(`a webhook or shovel called ${name}`, path, { value }));
+    // An unchanged definition keeps its pause.
+    if (isPaused) await api('PUT', at('shovels/vhost/:vhost/:name/resume', vhost, name));
     onDone();
     say(`${webhook ? 'Saved' : 'Created'} the webhook ${name}.`);
     go(['webhooks', vhost, name]);
   };
-  const saving = webhook?.exact_state === 'paused' ? 'Save and resume' : 'Save';
+  const saving = isPaused ? 'Save and resume' : 'Save';
   return (
     <FormDialog
       title={webhook ? `Webhook ${name}` : 'New webhook'}
@@ -56,7 +59,7 @@ export function EditWebhook({ webhook, onClose, onDone }: EditProps) {
       {webhook === undefined && vhosts.length > 1 && (
         <ChoiceField label="Virtual host" value={vhost} onChange={setVhost} options={vhosts.map(one => [one, one])} />
       )}
-      {webhook === undefined && <TextField label="Name" value={name} onChange={setName} isRequired hasFocus />}
+      {webhook === undefined && <NameField label="Name" value={name} onChange={setName} isRequired hasFocus />}
       {isReady ? (
         <Fields
           vhost={vhost}
@@ -79,7 +82,9 @@ interface FieldsProps {
 }
 
 function Fields({ vhost, draft, stored, onChange }: FieldsProps) {
-  const needsLogin = !isAdministrator(useUser()) && !hasLogin(stored);
+  const needsLogin = !isAdministrator(useUser());
+  const storedUser = userOf(stored);
+  const needsPassword = draft.user !== storedUser && draft.user !== '';
   const queues = useQueueNames(vhost, draft.queue);
   const field = (key: Exclude<keyof Draft, 'areHeadersRemoved'>) => ({
     value: draft[key],
@@ -90,7 +95,7 @@ function Fields({ vhost, draft, stored, onChange }: FieldsProps) {
   return (
     <>
       {!('src-exchange' in stored) && (
-        <TextField
+        <NameField
           label="Queue"
           {...field('queue')}
           suggestions={queues}
@@ -98,10 +103,22 @@ function Fields({ vhost, draft, stored, onChange }: FieldsProps) {
           isRequired
         />
       )}
-      {needsLogin && (
+      {(needsLogin || storedUser !== '') && (
         <div class="pair">
-          <TextField label="User" {...field('user')} hint="Its permissions apply to the queue." isRequired />
-          <TextField label="Password" type="password" autoComplete="new-password" {...field('password')} isRequired />
+          <NameField
+            label="User"
+            {...field('user')}
+            hint="Its permissions apply to the queue."
+            isRequired={needsLogin}
+          />
+          <TextField
+            label="Password"
+            type="password"
+            autoComplete="new-password"
+            {...field('password')}
+            placeholder={storedUser === '' || needsPassword ? '' : '(unchanged)'}
+            isRequired={needsPassword}
+          />
         </div>
       )}
       <ChoiceField label="Endpoint" {...field('kind')} options={KINDS} />
