@@ -183,6 +183,8 @@ describe('a shovel', () => {
       const message = { routing_key: 'a', properties: {}, payload: 'kept', payload_encoding: 'string' };
       await api.ask('POST', '/api/exchanges/%2F/amq.direct/publish', message);
       await expect.poll(own).toMatchObject([{ durable: true, messages: 1 }]);
+      expect(await http.get(`/api/warren/shovels/%2F/${name}/removal`)).toMatchObject({ messages: 1 });
+      expect((await http.ask('DELETE', `/api/parameters/shovel/%2F/${name}?shown=0`)).status).toBe(409);
       await put(name, { ...value, 'src-exchange-key': 'b' });
       expect(await drain(to, name, 1)).toEqual(['kept']);
       const bindings = `/api/bindings/%2F/e/amq.direct/q/${(await own())[0]!.name}`;
@@ -192,12 +194,21 @@ describe('a shovel', () => {
     },
   );
 
-  it('takes from an exchange there through a temporary queue if its user may declare no other', async () => {
+  it('is refused if its user may not declare a durable queue there; an existing one uses a temporary queue', async () => {
     const api = new HttpTestClient(there.ports[0]!.management);
     await api.ask('PUT', '/api/users/narrow', { password: 'narrow', tags: '' });
     await api.ask('PUT', '/api/permissions/%2F/narrow', { configure: '^amq', write: '^amq', read: '^amq' });
     const source = { 'src-uri': uri.replace('guest:guest', 'narrow:narrow'), 'src-exchange': 'amq.fanout' };
-    await shovel('narrow', { ...source, 'dest-uri': 'amqp://', 'dest-queue': 'narrow' });
+    const target = { 'dest-uri': 'amqp://', 'dest-queue': 'narrow' };
+    expect(
+      await http.ask('PUT', '/api/parameters/shovel/%2F/narrow', { value: { ...source, ...target } }),
+    ).toMatchObject({
+      status: 400,
+      text: expect.stringContaining("may not declare the queue 'shovel-narrow-"),
+    });
+    const parameters = [{ vhost: '/', component: 'shovel', name: 'narrow', value: { ...source, ...target } }];
+    await http.ask('POST', '/api/definitions', { parameters });
+    await shovel('narrow', { ...source, ...target });
     await untilState('narrow', 'running');
     const message = { routing_key: '', properties: {}, payload: 'x', payload_encoding: 'string' };
     await api.ask('POST', '/api/exchanges/%2F/amq.fanout/publish', message);

@@ -4,7 +4,7 @@ import type { Result } from '../../broker/port/broker.ts';
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { pause } from '../../lib/clock.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
-import { failed } from '../../lib/result.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { TRIES_MAX } from './stored-piece.ts';
@@ -30,9 +30,10 @@ export class LeftDeadLetters {
     this.#deps = deps;
   }
 
-  /** Lists at most `LISTED_MAX` of the matching queues. */
+  /** Lists at most `max` of the matching queues. */
   async list(
     isWanted: (row: LeftDeadLetterRow) => boolean,
+    max = LISTED_MAX,
   ): Promise<Result<{ readonly rows: readonly LeftDeadLetterRow[]; readonly isWhole: boolean }>> {
     const rows: LeftDeadLetterRow[] = [];
     for (const home of this.#deps.questions.homes()) {
@@ -40,11 +41,17 @@ export class LeftDeadLetters {
         const page: Result<LeftDeadLetterPage> = await this.#page(home, from);
         if (!page.ok) return page;
         rows.push(...page.value.rows.filter(isWanted));
-        if (rows.length > LISTED_MAX) return { ok: true, value: { rows: rows.slice(0, LISTED_MAX), isWhole: false } };
+        if (rows.length > max) return { ok: true, value: { rows: rows.slice(0, max), isWhole: false } };
         from = page.value.next;
       }
     }
     return { ok: true, value: { rows, isWhole: true } };
+  }
+
+  /** Counts the dead letters of all deleted queues of a virtual host. */
+  async count(vhost: string): Promise<Result<number>> {
+    const found = await this.list(row => row.vhost === vhost, Number.POSITIVE_INFINITY);
+    return found.ok ? succeeded(found.value.rows.reduce((sum, { messages }) => sum + messages, 0)) : found;
   }
 
   /** Drops the dead letters of deleted queues with these names, or of all deleted queues. */

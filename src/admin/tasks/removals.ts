@@ -10,14 +10,17 @@ import type { QueueId } from '../../lib/ids.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import type { ClearingKind } from '../../service-definitions/requests/clearing-request.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
-import { ownQueuesIn } from '../../service-definitions/shovel/own-queue.ts';
+import { definitionIn, ownQueuesIn, type RemoteQueues } from '../../service-definitions/shovel/own-queue.ts';
 import { type AskingDependencies, leaderAnswer } from '../messages/leader-answer.ts';
+import type { LeftDeadLetters } from '../messages/left-dead-letters.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 
 export interface RemovalsDependencies extends AskingDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'version'>;
   readonly questions: Pick<ClusterQuestions, 'ask' | 'shards'>;
   readonly count: (queues: readonly QueueId[]) => Promise<ReadonlyMap<QueueId, QueueStatistics>>;
+  readonly remoteQueues: Pick<RemoteQueues, 'count'>;
+  readonly leftDeadLetters: Pick<LeftDeadLetters, 'count'>;
 }
 
 /** A virtual host, or one of its exchanges or shovels. */
@@ -26,6 +29,8 @@ export interface Container {
   readonly exchange?: ExchangeRecord;
   /** The name of a shovel, whose messages are in the queue that it has created for its source exchange. */
   readonly shovel?: string;
+  /** Only the dead letters that the deleted queues of the virtual host have left. */
+  readonly isLeft?: true;
 }
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
@@ -83,7 +88,20 @@ export class Removals {
         messages += mark.value.ready + mark.value.delayed;
       }
     }
+    const others = await this.#outsideOfQueues(container);
+    if (!others.ok) return others;
+    messages += others.value;
     return succeeded({ messages, shown: String(messages) });
+  }
+
+  /** Counts the dead letters of a virtual host's deleted queues, or the messages in a shovel's queue on another broker. */
+  async #outsideOfQueues({ vhost, exchange, shovel: name }: Container): Promise<Result<number>> {
+    const { gateway, leftDeadLetters, remoteQueues } = this.#deps;
+    if (exchange !== undefined) return succeeded(0);
+    if (name === undefined) return leftDeadLetters.count(vhost);
+    const stored = gateway.parameters.get({ vhost, component: SHOVEL, name });
+    const definition = stored && definitionIn(stored.value);
+    return succeeded(definition === undefined ? 0 : await remoteQueues.count({ vhost, name }, definition));
   }
 
   /** Fails if the container has more messages than its dry run has shown. */
@@ -98,9 +116,10 @@ export class Removals {
     return failed(moreThanShown(`${what} now has ${messages} to delete instead of ${shown}`));
   }
 
-  #contentsOf({ vhost, exchange, shovel: name }: Container) {
+  #contentsOf({ vhost, exchange, shovel: name, isLeft }: Container) {
     const { topology, parameters } = this.#deps.gateway;
     if (exchange !== undefined) return { what: `exchange '${exchange.name}'`, queues: [], exchanges: [exchange] };
+    if (isLeft) return { what: 'the list of dead letters', queues: [], exchanges: [] };
     if (name === undefined)
       return { what: `virtual host '${vhost}'`, queues: topology.queues(vhost), exchanges: topology.exchanges(vhost) };
     const stored = parameters.get({ vhost, component: SHOVEL, name });

@@ -2,6 +2,7 @@ import type { LeftLetters } from '../../http-api/messages.ts';
 import { at } from '../../http-api/paths.ts';
 import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
+import { COUNT_ONLY, printDryRun } from '../lib/deletion.ts';
 import { JSON_FLAG, listCommand } from '../lib/list-command.ts';
 import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
@@ -32,6 +33,7 @@ export const DEAD_LETTER_COMMANDS: readonly Command[] = [
     flags: [
       IN_VHOST,
       { name: 'all', help: 'delete the dead letters of all deleted queues in the virtual host' },
+      COUNT_ONLY,
       JSON_FLAG,
       ...CONNECTION_FLAGS,
     ],
@@ -40,6 +42,15 @@ export const DEAD_LETTER_COMMANDS: readonly Command[] = [
       const isAll = flags.has('all');
       if (isAll === queues.length > 0) return Promise.resolve(complain('name deleted queues, or use --all'));
       return withAdmin(flags, async client => {
+        if (flags.has('dry-run')) {
+          const left = await client.api('GET', at('warren/dead-letters/:vhost', vhostIn(flags)));
+          if (!left.complete) return complain('the virtual host has too many deleted queues for a dry run');
+          const named = left.queues.filter(({ name }) => isAll || queues.includes(name));
+          return printDryRun(
+            flags,
+            named.reduce((sum, { messages }) => sum + messages, 0),
+          );
+        }
         const path = `${at('warren/dead-letters/:vhost', vhostIn(flags))}${isAll ? '?all=true' : ''}` as const;
         const { dropped } = await client.api('DELETE', path, isAll ? {} : { queues });
         const text = `dropped ${dropped} ${dropped === 1 ? 'dead letter' : 'dead letters'}`;

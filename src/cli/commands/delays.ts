@@ -2,6 +2,7 @@ import type { DelayedMessage } from '../../http-api/messages.ts';
 import { at } from '../../http-api/paths.ts';
 import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
+import { printDryRun } from '../lib/deletion.ts';
 import { JSON_FLAG, listCommand } from '../lib/list-command.ts';
 import { numbered } from '../lib/task-end.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
@@ -44,6 +45,7 @@ export const DELAY_COMMANDS: readonly Command[] = [
     flags: [
       IN_VHOST,
       { name: 'all', help: 'cancel all delayed messages of the exchange' },
+      { name: 'dry-run', help: 'with --all: only count the messages' },
       JSON_FLAG,
       ...CONNECTION_FLAGS,
     ],
@@ -51,7 +53,12 @@ export const DELAY_COMMANDS: readonly Command[] = [
     run: ({ positionals: [exchange, ...ids], flags }) => {
       if (flags.has('all') === ids.length > 0)
         return Promise.resolve(complain('name messages by their ids, or use --all'));
+      if (flags.has('dry-run') && !flags.has('all')) return Promise.resolve(complain('--dry-run needs --all'));
       return withAdmin(flags, async client => {
+        if (flags.has('dry-run')) {
+          const removal = at('warren/exchanges/:vhost/:exchange/removal', vhostIn(flags), exchange!);
+          return printDryRun(flags, (await client.api('GET', removal)).messages);
+        }
         const path = pathOf(flags, exchange!);
         const { cancelled } = await (flags.has('all')
           ? client.api('DELETE', `${path}?all=true`)

@@ -138,8 +138,8 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
     before: ['integer', 'The value of `next` in the previous response. Leave it out for the first page.'],
     ...COUNT,
   },
-  'DELETE warren/delays/:vhost/:exchange': ALL,
-  'DELETE warren/dead-letters/:vhost': ALL,
+  'DELETE warren/delays/:vhost/:exchange': { ...ALL, ...SHOWN },
+  'DELETE warren/dead-letters/:vhost': { ...ALL, ...SHOWN },
   'DELETE queues/:vhost/:queue': {
     'if-empty': [
       'boolean',

@@ -31,14 +31,34 @@ export function ownQueueOf(
   return `${kind}-${shortened(withoutLineBreaks(name), NAME_BYTES)}-${digest.slice(0, DIGEST_LENGTH)}`;
 }
 
-/** The name of the durable queue on another broker, which shovels of several clusters may take from. */
+/** The cluster of a shovel. `of` is empty in the recovery that has made it a copy of another cluster, whose id it keeps. */
+export interface ShovelCluster {
+  readonly clusterId: string;
+  readonly recoveries: readonly { readonly of: string; readonly atMs: number }[];
+}
+
+/**
+ * The name of the durable queue on another broker, which shovels of several clusters may take from. A cluster that takes over continues
+ * with this queue. A copy must neither empty nor delete it, so it gets another one.
+ */
 export function remoteQueueOf(
-  clusterId: string,
+  { clusterId, recoveries }: ShovelCluster,
   shovel: NameInVhost,
   definition: ShovelDefinition,
 ): string | undefined {
   const name = ownQueueOf(shovel, definition);
-  return name && `${name}-${clusterId}`;
+  const copied = recoveries.findLast(({ of }) => of === '');
+  return name && `${name}-${clusterId}${copied ? `-${copied.atMs}` : ''}`;
+}
+
+/** The requests of operators about these queues. A broker that does not answer has no messages, and refuses nothing. */
+export interface RemoteQueues {
+  /** Declares the queue. Resolves with its name if the user in `src-uri` may not do that. */
+  declare(shovel: NameInVhost, definition: ShovelDefinition): Promise<string | undefined>;
+  /** Counts the messages that wait in the queue. */
+  count(shovel: NameInVhost, definition: ShovelDefinition): Promise<number>;
+  /** Deletes the queue of a deleted shovel. If the shovel has another source now, the queue keeps its messages, and gets no more. */
+  release(shovel: NameInVhost, before: ShovelDefinition, now: ShovelDefinition | 'deleted'): Promise<void>;
 }
 
 export function definitionIn(text: string): ShovelDefinition | undefined {

@@ -14,8 +14,6 @@ export const NAMING_ROUTES: Readonly<Record<string, string>> = {
   'POST warren/queues/:vhost/:queue/history/:position/resend':
     'GET warren/queues/:vhost/:queue/history/:position/resend',
   'DELETE warren/messages/:vhost/:id': 'GET warren/messages/:vhost/:id',
-  'DELETE warren/delays/:vhost/:exchange': 'GET warren/delays/:vhost/:exchange',
-  'DELETE warren/dead-letters/:vhost': 'GET warren/dead-letters/:vhost',
   'DELETE warren/queues/:vhost/:queue/offsets/:name': 'GET warren/queues/:vhost/:queue/offsets',
   'DELETE warren/queues/:vhost/:queue/leases/:lease': 'GET warren/queues/:vhost/:queue/leases',
   'POST warren/leases/:vhost': 'GET warren/queues/:vhost/:queue/leases',
@@ -63,8 +61,6 @@ export const NAMING_COMMANDS: Readonly<Record<string, string>> = {
   'messages get': 'messages peek',
   'messages reject': 'messages peek',
   'messages cancel': 'messages status',
-  'delays cancel': 'delays list',
-  'dead-letters drop': 'dead-letters list',
   'queues leases': 'queues leases',
   'queues offsets': 'queues offsets',
   'connections close': 'connections list',

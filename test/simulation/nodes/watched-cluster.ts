@@ -11,6 +11,7 @@ import { newScheduleController } from '../../../src/services/schedules/schedule-
 import { newShovelController } from '../../../src/services/shovel-controller.ts';
 import { newTaskController } from '../../../src/services/task-controller.ts';
 import { noAudit } from '../../harness/broker/audit.ts';
+import { NO_REMOTE_QUEUES } from '../../harness/broker/remote-queues.ts';
 import type { ShellCluster } from './shell-cluster.ts';
 import type { ShellNode } from './shell-node.ts';
 
@@ -113,6 +114,7 @@ export function equip({ world }: ShellCluster, node: ShellNode, reported = NO_RO
     agreedMs: () => cluster.members.wallMs(),
     webhookRefusal: () => undefined,
     tasks: { ordered: () => tasks.check(), newId: () => `task-${++lastTask}` },
+    remoteQueues: NO_REMOTE_QUEUES,
     openSession: vhost => broker.service!.openOperatorSession(vhost),
   };
   const management = new Management(used as ManagementDependencies);
@@ -120,5 +122,5 @@ export function equip({ world }: ShellCluster, node: ShellNode, reported = NO_RO
   const jobs = new FailingJobs(cluster, { questions, nextTurn });
   const stalls = newStallWatch(cluster, jobs, { questions, nextTurn, clock, logger, management: () => management });
   stalls.start();
-  return { cluster, management, status, schedules, shovels, tasks };
+  return { cluster, questions, management, status, schedules, shovels, tasks };
 }

@@ -7,11 +7,11 @@ import { badRequest } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { readableQueue } from './browsing.ts';
 
-const listLeft = action('management', async (call: Call) => {
+async function leftIn(call: Call) {
   const { rows, isWhole } = orRefuse(
     await call.management.leftDeadLetters.list(row => visible(call, [row]).length > 0),
   );
-  return ok({
+  return {
     queues: rows.map(({ vhost, name, exchange, messages, sinceMs, reason }) => ({
       vhost,
       name,
@@ -21,7 +21,15 @@ const listLeft = action('management', async (call: Call) => {
       reason,
     })),
     complete: isWhole,
-  });
+  };
+}
+
+const listLeft = action('management', async (call: Call) => ok(await leftIn(call)));
+
+/** The list of one virtual host is also the dry run of `dropLeft`. */
+const listLeftOfVhost = action('management', async (call: Call) => {
+  const counted = await call.management.removals.ofContainer({ vhost: vhostOf(call), isLeft: true });
+  return ok({ ...orRefuse(counted), ...(await leftIn(call)) });
 });
 
 /** Drops dead letters of the queues in `queues`. Only `?all=true` drops all, because a proxy may remove the body with the names. */
@@ -32,13 +40,14 @@ const dropLeft = action(
     if (names === 'all' && call.body.queues !== undefined) throw badRequest('use either queues or all=true, not both');
     if (names === undefined)
       throw badRequest('queues is missing; all=true drops the dead letters of all deleted queues');
-    const { messageCount } = orRefuse(await call.management.leftDeadLetters.drop(vhostOf(call), names));
+    const { removals, leftDeadLetters } = call.management;
+    orRefuse(await removals.checkContainer({ vhost: vhostOf(call), isLeft: true }, call.query.shown));
+    const { messageCount } = orRefuse(await leftDeadLetters.drop(vhostOf(call), names));
     return ok({ dropped: messageCount });
   },
   fields({ queues: optional(texts) }),
 );
 
-/** Dead letters of deleted queues, as `warren dead-letters` lists and drops them. */
 /** Rejecting messages requires the same permission as consuming them. */
 const reject = action(
   'management',
@@ -62,7 +71,7 @@ export const DEAD_LETTERS = declared({
   '/warren/dead-letters/:vhost': {
     about:
       '`GET` lists the deleted queues of a virtual host whose dead letters still wait for their target; `DELETE` drops the dead letters of the queues in `queues`, or of all with `?all=true`',
-    GET: listLeft,
+    GET: listLeftOfVhost,
     DELETE: dropLeft,
   },
 });

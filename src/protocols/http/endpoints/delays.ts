@@ -45,7 +45,11 @@ const cancelDelayed = action(
     if (ids === 'all' && call.body.ids !== undefined) throw badRequest('use either ids or all=true, not both');
     if (ids === undefined) throw badRequest('ids is missing; all=true cancels all messages');
     const exchange = exchangeNamed(call.path.exchange!);
-    const { messageCount } = orRefuse(await call.management.delays.cancel(vhostOf(call), exchange, ids));
+    const { topology, removals, delays } = call.management;
+    const vhost = vhostOf(call);
+    const record = topology.exchange(vhost, exchange)?.record;
+    if (record !== undefined) orRefuse(await removals.checkContainer({ vhost, exchange: record }, call.query.shown));
+    const { messageCount } = orRefuse(await delays.cancel(vhost, exchange, ids));
     return ok({ cancelled: messageCount });
   },
   fields({ ids: optional(texts) }),

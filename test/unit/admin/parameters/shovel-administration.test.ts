@@ -5,6 +5,7 @@ import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { newSecret } from '../../../../src/service-definitions/shovel/webhook-signature.ts';
 import { LocalGateway } from '../../../harness/broker/local-gateway.ts';
 import { exported, localManagement } from '../../../harness/broker/management.ts';
+import { NO_REMOTE_QUEUES } from '../../../harness/broker/remote-queues.ts';
 
 const VALUE = {
   'src-uri': 'amqp://ann:secret@/',
@@ -247,7 +248,7 @@ describe('a shovel', () => {
       nodeName: () => 'warren-0',
       checkBroker: async () => undefined,
       webhookRefusal: () => undefined,
-      releaseRemoteQueue: async () => {},
+      remoteQueues: NO_REMOTE_QUEUES,
       loopbackUsers: [],
       authenticate: () => expect.unreachable(),
       openSession: () => expect.unreachable(),
