@@ -73,6 +73,8 @@ it('brings back dead letters that wait for an exchange, a binding or room', asyn
     expect(await runWarren(from, 'backup', deadLetters)).toMatchObject(all14);
     const refused = { code: 1, error: expect.stringContaining('is a backup of another cluster') };
     expect(await runWarren(to, 'backup', deadLetters)).toMatchObject(refused);
+    // A dry run leaves the cluster empty, or the restore would be refused.
+    expect(await runWarren(to, 'restore', deadLetters, '--dry-run')).toMatchObject(all14);
     expect(await runWarren(to, 'restore', deadLetters)).toMatchObject(all14);
     await expect.poll(() => waiting(to)).toEqual(stuck);
   }
@@ -81,7 +83,10 @@ it('brings back dead letters that wait for an exchange, a binding or room', asyn
   const http = new HttpTestClient(third.ports[0]!.management);
   const note = { file: 'letters', beganAt: '2026-01-01T00:00:00Z', isFinished: false };
   expect((await http.ask('PUT', '/api/global-parameters/warren-restore', { value: note })).status).toBeLessThan(300);
-  expect(await runWarren(third, 'restore', join(directory, 'letters'), '--again')).toMatchObject(all14);
+  expect(await runWarren(third, 'restore', join(directory, 'letters'), '--again', '--yes')).toMatchObject({
+    ...all14,
+    error: expect.stringContaining('with up to 14 messages'),
+  });
   await expect.poll(() => waiting(third)).toEqual(stuck);
 
   // The audit trail has each message once, large ones too.

@@ -175,7 +175,18 @@ it('repeats a restore that broke off only when it is told to, and then completel
     error: expect.stringMatching(/the restore of x.backup .* has not finished.*--again/),
   });
   const before = await seenAs(second, 'jobs', asChanged);
-  expect(await runWarren(second, 'restore', file, '--again', ...asChanged)).toMatchObject({ code: 0, error: '' });
+  const loss = /are deleted first, with up to [1-9]\d* messages/;
+  expect(await runWarren(second, 'restore', file, '--again', '--dry-run', ...asChanged)).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^[1-9]\d* messages and the definitions of .* would be restored/),
+    error: expect.stringMatching(loss),
+  });
+  expect(await runWarren(second, 'restore', file, '--again', ...asChanged)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('nothing was changed; to delete this data, add --yes'),
+  });
+  expect(await seenAs(second, 'jobs', asChanged)).toEqual(before);
+  expect(await runWarren(second, 'restore', file, '--again', '--yes', ...asChanged)).toMatchObject({ code: 0 });
   expect(await seenAs(second, 'jobs', asChanged)).toEqual(before);
   expect((await runWarren(second, 'status', ...asChanged)).out).not.toContain('has not finished');
 });

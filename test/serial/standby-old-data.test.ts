@@ -204,7 +204,7 @@ it('names the queues that the directory of a node does not have, and recovers it
   expect((await warren(cluster, ['status'])).out).toMatch(/is a copy[\s\S]*paused shovels/);
   for (const queue of queues) {
     const address = `127.0.0.1:${cluster.node(PRIMARY).grpc}`;
-    const restored = await runHere(['restore', words[1]!, '--queue', queue, '--address', address]);
+    const restored = await runHere(['restore', words[1]!, '--queue', queue, '--all-states', '--address', address]);
     expect([restored.code, restored.error.includes('incomplete')]).toEqual(
       elsewhere.includes(queue) ? [2, true] : [0, false],
     );

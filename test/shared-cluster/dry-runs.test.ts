@@ -127,6 +127,18 @@ const DELAYED: Stock = {
   add: count => publish(count, 'later', { headers: { 'x-delay': 3_600_000 } }),
   left: async () => (await must('GET warren/exchanges/:vhost/:exchange/removal')).messages,
 };
+/** Dead letters of deleted queues, which have no target. */
+const LEFT: Stock = {
+  add: async count => {
+    await channel.deleteQueue('q');
+    await channel.assertQueue('q', { deadLetterExchange: 'missing' });
+    await publish(count);
+    await take(count, 'fail');
+    await channel.deleteQueue('q');
+    await expect.poll(LEFT.left).toBe(published);
+  },
+  left: async () => (await must('GET warren/dead-letters/:vhost')).messages,
+};
 const SHOVELLED: Stock = {
   prepare: async () => {
     const uri = `amqp:///${vhost}`;
@@ -168,6 +180,7 @@ interface Row {
   readonly names?: Record<string, string>;
   readonly dryNames?: Record<string, string>;
   readonly isInBody?: true;
+  readonly query?: string;
   /** Whether the request leaves the later messages. Otherwise it is refused. */
   readonly takesPart?: true;
 }
@@ -218,6 +231,20 @@ const ROWS: readonly Row[] = [
     dryRun: 'GET warren/exchanges/:vhost/:exchange/removal',
     stock: DELAYED,
   },
+  {
+    route: 'DELETE warren/delays/:vhost/:exchange',
+    dryRun: 'GET warren/exchanges/:vhost/:exchange/removal',
+    query: '&all=true',
+    stock: DELAYED,
+  },
+  { route: 'DELETE vhosts/:vhost', dryRun: 'GET warren/vhosts/:vhost/removal', stock: LEFT },
+  {
+    route: 'DELETE warren/dead-letters/:vhost',
+    dryRun: 'GET warren/dead-letters/:vhost',
+    body: () => ({}),
+    query: '&all=true',
+    stock: LEFT,
+  },
   { route: 'DELETE shovels/vhost/:vhost/:name', dryRun: OF_SHOVEL, stock: SHOVELLED },
   {
     route: 'DELETE parameters/:component/:vhost/:name',
@@ -233,6 +260,10 @@ const ROWS: readonly Row[] = [
     ...bulk('POST warren/job-queues/:vhost/:queue/retry', 'redrive', FAILED, {}),
     body: () => ({ state: 'failed', request_id: vhost }),
     dryNames: { queue: 'q.failed' },
+  },
+  {
+    ...bulk('POST warren/job-queues/:vhost/:queue/purge', 'delete', JOBS, { job_state: 'waiting' }),
+    body: () => ({ state: 'waiting', request_id: vhost }),
   },
   {
     ...bulk('POST warren/queues/:vhost/:queue/replay', 'replay', DONE, {}),
@@ -316,13 +347,24 @@ describe('routes', () => {
   });
 
   it.each(ROWS.map(row => [row.route, row] as const))('%s takes no more than its dry run has shown', async (_, row) => {
-    const { route, dryRun, stock, body, dryBody = body, names, dryNames = names, isInBody, takesPart } = row;
+    const {
+      route,
+      dryRun,
+      stock,
+      body,
+      dryBody = body,
+      names,
+      dryNames = names,
+      isInBody,
+      query = '',
+      takesPart,
+    } = row;
     const look = () => must(dryRun, dryRun.startsWith('GET') ? undefined : dryBody!(), '', dryNames);
     /** Resolves with the error, or the remarks of the bulk operation. */
     const act = async ({ shown }: Json): Promise<unknown> => {
       const answer = await (isInBody
         ? ask(route, { ...body!(), shown }, '', names)
-        : ask(route, body?.(), `?shown=${shown}`, names));
+        : ask(route, body?.(), `?shown=${shown}${query}`, names));
       const { id, error } = (answer.json ?? {}) as { id?: string; error?: string };
       if (id === undefined) return error && `${answer.status} ${error}`;
       const task = await eventually('the end of the task', async () => {
@@ -414,6 +456,8 @@ const COMMANDS: readonly (readonly [string, readonly string[], Stock, 'side effe
   ['queues purge', ['q'], WAITING],
   ['queues delete', ['q'], WAITING],
   ['exchanges delete', ['later'], DELAYED],
+  ['delays cancel', ['later', '--all'], DELAYED],
+  ['dead-letters drop', ['--all'], LEFT],
   ['vhosts delete', [], WAITING],
   ['messages delete', ['q', '--key', '#'], WAITING],
   ['messages move', ['q', 'target'], WAITING],
@@ -474,8 +518,8 @@ describe('commands', () => {
     const words = wordsOf(name);
     const dry = await warren(...words, '--dry-run');
     expect([dry.code, dry.out + dry.error, await stock.left()]).toEqual([0, expect.stringContaining('3 messages'), 3]);
-    // These two show nothing before they act.
-    if (name === 'queues purge' || name === 'restore') return;
+    // These show nothing before they act.
+    if (['queues purge', 'delays cancel', 'dead-letters drop', 'restore'].includes(name)) return;
     if (isSideEffect) {
       const { code, error } = await warren(...words);
       expect([code, error, await stock.left()]).toEqual([1, expect.stringContaining('add --yes'), 3]);
@@ -520,6 +564,17 @@ describe('commands', () => {
     });
     expect((await replay('--state', 'waiting')).out).toBe('replayed 1 message\n');
     expect((await replay('--all-states')).out).toBe('replayed 5 messages\n');
+  });
+
+  it('a replay or a restore into a queue without x-track that still has messages needs the flag', async () => {
+    await must('PUT policies/:vhost/past', { pattern: '^q$', definition: { 'history-max-age': '1D' } });
+    await publish(2);
+    await warren('backup', BACKUP);
+    await take(1, 'ack');
+    const refused = { code: 1, error: expect.stringContaining("queue 'q' still has 1 message, which may run twice") };
+    expect(await warren(...wordsOf('messages replay'))).toMatchObject(refused);
+    expect(await warren('restore', BACKUP, '--queue', 'q', '--vhost', vhost)).toMatchObject(refused);
+    expect((await warren(...wordsOf('messages replay'), '--all-states')).out).toBe('replayed 2 messages\n');
   });
 
   it('a replay skips a job that has ended since its dry run', async () => {

@@ -2,10 +2,11 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { isKnownPublish } from '../../broker/operators/known-publish.ts';
 import { type EarlierMessage, type StoredEnd, storeAgain } from '../../broker/operators/store-again.ts';
 import type { Result } from '../../broker/port/broker.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { messageGroupsOf } from '../../broker/session/publishing/publish-ids.ts';
 import { RoutePlan } from '../../broker/session/publishing/targets.ts';
-import { RISKY_STATES } from '../../http-api/dry-runs.ts';
+import { RISKY_STATES, untrackedText } from '../../http-api/dry-runs.ts';
 import { digestOf } from '../../lib/digest.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { decodeProperties, trackedIdOf } from '../../message/properties.ts';
@@ -136,8 +137,21 @@ export class SingleQueueRestore {
     for (let round = 0; ; round++) {
       const last = await this.#lastNumber(this.#publisher(round, 0));
       if (!last.ok) return last;
-      if (last.value === 0) return { ok: true, value: this.#single.again ? round : Math.max(0, round - 1) };
+      if (last.value > 0) continue;
+      const refused = round === 0 ? await this.#refusalOfFirst() : undefined;
+      return refused ?? succeeded(this.#single.again ? round : Math.max(0, round - 1));
     }
+  }
+
+  /** Without `x-track`, a queue cannot tell which messages of the backup it still has. Commands of 1.1.0 send no time, and are not refused. */
+  async #refusalOfFirst(): Promise<Result<never> | undefined> {
+    const { allStates, backedUpAtMs } = this.#single;
+    const { track, stream } = this.#deps.gateway.settings.of(this.#queue);
+    if (allStates || !backedUpAtMs || track !== undefined || stream !== undefined) return undefined;
+    const mark = await leaderAnswer(this.#deps, 'queue-mark', this.#queue, {}, TRIES_MAX);
+    if (!mark.ok) return mark;
+    const messages = mark.value.ready + mark.value.delayed + mark.value.unacked;
+    return messages === 0 ? undefined : invalid(untrackedText(this.#queue.name, messages));
   }
 
   /** Undefined: the target has not answered. */

@@ -1,6 +1,9 @@
+import { queueNameOfHistory } from '../../broker/topology/history-queues.ts';
+import { type Counts, untrackedText } from '../../http-api/dry-runs.ts';
 import type { Message } from '../../http-api/messages.ts';
 import { at } from '../../http-api/paths.ts';
-import { withAdmin } from '../lib/admin-client.ts';
+import { type AdminClient, withAdmin } from '../lib/admin-client.ts';
+import { AdminError } from '../lib/admin-error.ts';
 import { type Given, REPEATED } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
@@ -75,6 +78,16 @@ function resultCell({ job }: Message): Cell {
   return summary === undefined ? payload : { json: JSON.stringify(payload), shown: summary };
 }
 
+/** Without `x-track`, the dry run has no states, and a replay into the queue itself cannot skip the messages that are still there. */
+async function checkTracked(client: AdminClient, { positionals, flags }: Given, counts: Counts): Promise<void> {
+  const name = queueNameOfHistory(positionals[0]!) ?? positionals[0]!;
+  const isIntoItself = (flags.get('to') ?? name) === name;
+  if (!isIntoItself || flags.has('all-states') || counts.messages === 0 || counts.states !== undefined) return;
+  const { type, messages } = await client.api('GET', at('queues/:vhost/:queue', vhostIn(flags), name));
+  if (messages === undefined) throw new AdminError(`no answer from the leader of '${name}'`);
+  if (type !== 'stream' && messages > 0) throw new AdminError(untrackedText(name, messages));
+}
+
 const replay = (given: Given): Promise<number> =>
   withAdmin(given.flags, async client => {
     const path = at('warren/queues/:vhost/:queue/replay', vhostIn(given.flags), given.positionals[0]!);
@@ -82,6 +95,7 @@ const replay = (given: Given): Promise<number> =>
       operation: 'replay',
       path,
       request: filterFields(given, REPLAY_FLAGS),
+      check: counts => checkTracked(client, given, counts),
     });
   });
 

@@ -21,6 +21,7 @@ import type { Given } from '../lib/arguments.ts';
 import { type OpenBackup, withBackup } from '../lib/backup-file.ts';
 import { checkBackup, countText, type Document, percentText, reportGaps } from '../lib/backup-records.ts';
 import { type Command, complain, EXIT_OK, EXIT_PARTLY, print, printLines } from '../lib/command.ts';
+import { agreeToLosses } from '../lib/policy-warnings.ts';
 import { withProgress } from '../lib/progress-line.ts';
 import { exchangesOf } from './backup.ts';
 import { restoreQueue } from './restore-queue.ts';
@@ -63,11 +64,8 @@ async function restoreAll(backup: OpenBackup, flags: Given['flags']): Promise<nu
       throw new WrongInput(
         `a backup is restored into an empty cluster, and this one has ${content}; nothing was changed. Running clients declare their queues again: stop or block all clients, empty the cluster, and restore before they return`,
       );
+    if (unfinished !== undefined) await agreeToRemoval(client, document, flags);
     if (flags.has('dry-run')) {
-      if (unfinished !== undefined)
-        print(
-          `the queues of the backup would first be deleted, with ${countText(await messagesIn(client, document))}\n`,
-        );
       print(`${countText(messageCount)} and the definitions of ${backup.name} would be restored\n`);
       return EXIT_OK;
     }
@@ -230,29 +228,44 @@ const brokenOff = ({ file, beganAt }: Restore): string =>
   `the restore of ${file} that began at ${beganAt} has not finished, so this cluster has only some of its messages; ` +
   `if it no longer runs, repeat the command with --${AGAIN}, which first deletes the queues and exchanges of the backup with all their messages`;
 
-/** Counts the messages that the queues of the backup have in the cluster. */
+type Named = { readonly vhost: string; readonly name: string };
+
+/** Undefined if the object of the request does not exist. */
+const ifFound = <Answer>(request: Promise<Answer>): Promise<Answer | undefined> =>
+  request.catch(error => {
+    if (error instanceof AdminError && error.code === status.NOT_FOUND) return undefined;
+    throw error;
+  });
+
+/** Counts the messages in the virtual hosts of the backup. */
 async function messagesIn(client: AdminClient, document: Document): Promise<number> {
-  const keyOf = ({ vhost, name }: Document): string => JSON.stringify([vhost, name]);
-  const restored = new Set(((document.queues ?? []) as readonly Document[]).map(keyOf));
-  const queues = await client.api('GET', 'queues?columns=vhost,name,messages&every-vhost=true');
-  return queues.reduce((sum, queue) => sum + (restored.has(keyOf(queue)) ? (queue.messages ?? 0) : 0), 0);
+  let sum = 0;
+  for (const { name } of (document.vhosts ?? []) as readonly Named[])
+    sum += (await ifFound(client.api('GET', at('warren/vhosts/:vhost/removal', name))))?.messages ?? 0;
+  return sum;
+}
+
+/** Clients may have published since the restore broke off, and the backup does not have these messages. */
+async function agreeToRemoval(client: AdminClient, document: Document, flags: Given['flags']): Promise<void> {
+  const messages = await messagesIn(client, document);
+  if (messages === 0) return;
+  const warning = `the queues and exchanges of the backup are deleted first, with up to ${countText(messages)}; those that clients have published since the restore began do not come back`;
+  const [shown] = await agreeToLosses(
+    [{ messages, shown: `${messages}`, warnings: [warning], deletes_data: true }],
+    flags,
+  );
+  const now = shown === undefined ? messages : await messagesIn(client, document);
+  if (now > messages)
+    throw new AdminError(`there are now ${now} to delete instead of ${messages}; nothing was changed`);
 }
 
 /** Deletes what the backup contains, as far as it is there. The dead letters come last, because they have no targets then. */
 async function removeAll(client: AdminClient, document: Document): Promise<void> {
-  const remove = async (path: string, body?: object): Promise<void> => {
-    try {
-      await client.api('DELETE', path, body);
-    } catch (error) {
-      if (!(error instanceof AdminError) || error.code !== status.NOT_FOUND) throw error;
-    }
-  };
-  type Named = { readonly vhost: string; readonly name: string };
   for (const kind of ['queues', 'exchanges'] as const)
     for (const { vhost, name } of (document[kind] ?? []) as readonly Named[])
-      await remove(`${kind}/${at(':vhost/:name', vhost, name)}`);
+      await ifFound(client.api('DELETE', `${kind}/${at(':vhost/:name', vhost, name)}`));
   for (const { name } of (document.vhosts ?? []) as readonly Named[])
-    await remove(`${at('warren/dead-letters/:vhost', name)}?all=true`, {});
+    await ifFound(client.api('DELETE', `${at('warren/dead-letters/:vhost', name)}?all=true`, {}));
 }
 
 /** Names a queue or exchange of the cluster; undefined if it is empty. */
@@ -285,9 +298,13 @@ export const RESTORE_COMMAND: Command = {
     },
     {
       name: 'all-states',
-      help: 'with --queue: also restore jobs that still wait or run, were cancelled, or have ended since the backup',
+      help: 'with --queue: also restore jobs that still wait or run, were cancelled, or have ended since the backup; needed if the queue has messages and no x-track',
     },
     { name: 'dry-run', help: 'only check the file and the cluster, and count the messages' },
+    {
+      name: 'yes',
+      help: 'with --again, after an interrupted restore: delete the messages in the cluster without asking',
+    },
     ...CONNECTION_FLAGS,
   ],
   help: 'Restore a backup into an empty cluster, or the messages of one queue into a running one',

@@ -38,6 +38,8 @@ export interface BulkCommand {
   readonly request: Fields;
   /** The hint that is printed if the operation finds no matching message. */
   readonly ifNone?: string | undefined;
+  /** Gets the result of the dry run, if there is one. Throws if the operation must not start. */
+  readonly check?: (counts: Counts) => Promise<void>;
 }
 
 /** Runs a bulk operation, or only its dry run, on the queue that the first argument of the command names. Returns the exit code. */
@@ -56,6 +58,7 @@ export async function runBulk(client: AdminClient, given: Given, command: BulkCo
     );
     return EXIT_OK;
   }
+  if (counts !== undefined) await command.check?.(counts);
   if (isShown) await countDown(`${operation} ${numbered(counts.messages, 'job')}`);
   const task = await startTask(client, path, asShown(command.request, counts, operation));
   return reportTask(client, task, flags, DID[operation], { ifNone });

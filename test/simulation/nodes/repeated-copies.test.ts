@@ -76,3 +76,18 @@ it('a restore stores only the lost jobs, and the others on request', async () =>
   expect([await restore({}), await scene.client.count('q')]).toEqual([onlyPurged, 2]);
   expect(await restore({ allStates: true })).toEqual({ stored: 5, leftOut: 0, skipped: 1, refused: 0 });
 });
+
+it('a restore into a queue without x-track that still has messages is refused, unless it is meant', async () => {
+  const scene = await Scene.begin({ nodes: 1 });
+  await scene.queue('q');
+  await publish(scene, ['running']);
+  const { stored } = scene.watched.management;
+  const single = { digest: new Uint8Array(1), again: false, backedUpAtMs: scene.client.node.clock.wallMs() };
+  const pieces = (await scene.client.answer('a page', stored.read(PLACE).next())).value.value as StoredPiece[];
+  await scene.client.get('q');
+  const restore = (more: object) =>
+    scene.client.answer('the restore', stored.storer().store(PLACE, pieces, { ...single, ...more }));
+  expect(await restore({})).toMatchObject({ error: { text: expect.stringContaining('still has 1 message,') } });
+  expect(await restore({ allStates: true })).toMatchObject({ value: { stored: 1 } });
+  expect(await restore({})).toMatchObject({ value: { stored: 0, skipped: 1 } });
+});
