@@ -272,7 +272,7 @@ it('if-empty does not delete a queue that gets partitions and messages while a s
   const { world } = cluster;
   const [publisher, client] = [await cluster.client('node-0'), await cluster.client('node-1')];
   await publisher.declare('q');
-  client.node.othersHaveGivenBack = new Promise(resolve => world.schedule(900, () => resolve(true)));
+  client.node.giveBackElsewhere = () => new Promise(resolve => world.schedule(900, () => resolve(true)));
   const deleted = client.session.deleteQueue({ name: 'q', ifUnused: false, ifEmpty: true });
   const record = () => publisher.gateway.topology.queue('/', 'q')!;
   await world.answer('the request is taken', publisher.node.cluster!.members.partitionChanges.change(record(), 2));

@@ -10,6 +10,7 @@ import { NamedClients } from '../../../src/cluster/named-clients.ts';
 import { NodeLinks } from '../../../src/cluster/node-links.ts';
 import { lastEntries, newestMs } from '../../../src/cluster/recovery/last-entries.ts';
 import { finishPromotion } from '../../../src/cluster/standby/promotion.ts';
+import type { QueueId } from '../../../src/lib/ids.ts';
 import { Pulse } from '../../../src/lib/pulse.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { succeeded } from '../../../src/lib/result.ts';
@@ -70,7 +71,7 @@ export class ShellNode {
   /** Each write takes this much longer. */
   diskMsMin = 0;
   /** The answer of the other nodes when they are asked for the messages that wait for their clients. */
-  othersHaveGivenBack = Promise.resolve(true);
+  giveBackElsewhere: (queue: QueueId) => Promise<boolean> = async () => true;
 
   constructor(options: ShellNodeOptions, deps: ShellNodeDependencies) {
     this.#options = options;
@@ -264,7 +265,7 @@ export class ShellNode {
               loginRefused: () => {},
               displaceElsewhere: client => namedClients.displaceElsewhere(client),
               refusal: () => cluster.standbys.refusal,
-              giveBackElsewhere: () => this.othersHaveGivenBack,
+              giveBackElsewhere: queue => this.giveBackElsewhere(queue),
               wallMs: () => this.clock.wallMs(),
               monotonicMs: () => this.clock.monotonicMs(),
               after: (delayMs, callback) => this.clock.after(delayMs, callback),
