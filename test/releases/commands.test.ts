@@ -43,6 +43,25 @@ it(`the commands of ${PREVIOUS_RELEASE} work with this node`, async () => {
   expect(await warren('messages peek mails', empty)).toContain('hello');
 });
 
+it(`the commands that begin with a dry run work with a node of ${PREVIOUS_RELEASE}`, async () => {
+  const cluster = await start(() => earlier);
+  const warren = (line: string) => run(PROGRAM, cluster, line);
+  await warren('queues declare mails --preset jobs --settings {"track":"2D"}');
+  await warren('policies set limit ^mails$ {"max-length":10}');
+  await warren('messages publish mails hello');
+  await warren('definitions export jobs.json');
+  await warren('definitions import jobs.json');
+  await warren('backup jobs.backup');
+  await expect(warren('queues delete mails --dry-run')).rejects.toThrow('runs an earlier release');
+  await expect(warren('queues delete mails --if-empty')).rejects.toThrow('not empty');
+  await warren('queues purge mails');
+  await expect(warren('restore jobs.backup --queue mails')).rejects.toThrow('add --all-states');
+  expect(await warren('restore jobs.backup --queue mails --all-states')).toContain('1 message');
+  await warren('shovels add copy {"src-uri":"amqp://","src-exchange":"amq.fanout","dest-uri":"amqp://"}');
+  await warren('shovels delete copy');
+  expect(await warren('queues delete mails.failed --if-empty')).toContain('deleted the queue');
+});
+
 /** The byte 0xe9 alone is not UTF-8. */
 const CAFE = 'caf\udce9';
 

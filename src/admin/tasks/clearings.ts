@@ -1,5 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { boundOf, parseShown } from '../../broker/operators/shown-queues.ts';
+import { boundOf, grown, parseShown } from '../../broker/operators/shown-queues.ts';
 import type { JsonObject } from '../../broker/policies/json-value.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
@@ -7,6 +7,7 @@ import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { checkNotStream } from '../../broker/topology/stream-requests.ts';
 import type { QueuesDryRun } from '../../http-api/services.ts';
 import { failed, succeeded } from '../../lib/result.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { type ClearingKind, clearingRequest } from '../../service-definitions/requests/clearing-request.ts';
 import type { TaskKey } from '../../service-definitions/task.ts';
 import type { Removals } from './removals.ts';
@@ -32,11 +33,11 @@ export interface StartedClearing extends TaskKey {
 
 /** Tasks that delete or purge many queues. */
 export class Clearings {
-  readonly #gateway: Pick<ClusterGateway, 'topology'>;
+  readonly #gateway: Pick<ClusterGateway, 'topology' | 'version'>;
   readonly #tasks: TaskAdministration;
   readonly #removals: Removals;
 
-  constructor(gateway: Pick<ClusterGateway, 'topology'>, tasks: TaskAdministration, removals: Removals) {
+  constructor(gateway: Pick<ClusterGateway, 'topology' | 'version'>, tasks: TaskAdministration, removals: Removals) {
     this.#gateway = gateway;
     this.#tasks = tasks;
     this.#removals = removals;
@@ -59,6 +60,15 @@ export class Clearings {
     if (shown?.ok === false) return shown;
     const unshown = shown && queues.map(queue => boundOf(shown.value, queue)).find(bound => !bound.ok);
     if (unshown) return unshown;
+    if (shown !== undefined && this.#gateway.version < VERSIONS.v2_0_0) {
+      // A node of 1.1.0 may run the task, and ignores its bound.
+      const now = await this.#removals.ofQueues(kind, queues);
+      if (!now.ok) return now;
+      for (const [i, { name, messages }] of now.value.queues.entries()) {
+        const messagesMax = shown.value.counts[queues[i]!.id]!;
+        if (messages > messagesMax) return grown(name, messages, { messagesMax });
+      }
+    }
     const request = clearingRequest(
       queues.map(({ id }) => id),
       shown?.value,

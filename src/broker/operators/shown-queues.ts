@@ -57,7 +57,7 @@ export interface QueueToClear {
   readonly mark: () => Promise<Result<QueueMark>>;
 }
 
-const grown = (name: string, messages: number, { messagesMax }: PurgeBound) =>
+export const grown = (name: string, messages: number, { messagesMax }: Pick<PurgeBound, 'messagesMax'>) =>
   failed(moreThanShown(`queue '${name}' now has ${messages} to delete instead of ${messagesMax}`));
 
 /** Until the upgrade of the cluster is finished, a shard can only purge all messages, so a queue that has grown is refused. */

@@ -54,7 +54,7 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
       for await (const answer of client.converse('storeMessages', requests())) {
         if (answer.leftOut === undefined && (dryRun || !allStates))
           throw new AdminError(
-            'the node runs an earlier release, which would run finished jobs again; ask another node',
+            'the node runs an earlier release, which would run finished jobs again; ask another node, or add --all-states',
           );
         leftOut += Number(answer.leftOut ?? 0);
         stored += Number(answer.messageCount);

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
+import { Clearings } from '../../../src/admin/tasks/clearings.ts';
 import { deleteAsShown, purgeAsShown } from '../../../src/broker/operators/shown-queues.ts';
 import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
+import { OLDEST_VERSION, VERSIONS } from '../../../src/lib/versions.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { PURGED_MAX } from '../../../src/queue/commands/limits.ts';
@@ -119,6 +120,26 @@ it('before the upgrade is finished, the purge of a queue that has grown is refus
   expect(await purge(shown)).toMatchObject(MORE);
   expect(await purge((await look(scene, 'purge-queues')).shown)).toMatchObject({ value: { messageCount: 3 } });
 });
+
+it.each(['purge-queues', 'delete-queues'] as const)(
+  'before the upgrade is finished, no task %s starts if a queue has grown, because a node of 1.1.0 may run it',
+  async kind => {
+    const scene = await Scene.begin({ nodes: 1 });
+    await scene.queue('q');
+    const { tasks, removals } = scene.watched.management;
+    const clearings = new Clearings(
+      { topology: scene.client.gateway.topology, version: OLDEST_VERSION },
+      tasks,
+      removals,
+    );
+    const start = (shown: string) =>
+      scene.client.answer('an answer', clearings.start({ kind, vhost, queues: ['q'], user }, shown));
+    const { shown } = await look(scene, kind);
+    await publish(scene, 'new', 1);
+    expect(await start(shown)).toMatchObject(MORE);
+    expect(await start((await look(scene, kind)).shown)).toMatchObject({ ok: true });
+  },
+);
 
 it.each(KINDS)('a queue with %s is not deleted if it has grown, also by running jobs', async (_, settings) => {
   const scene = await Scene.begin();
