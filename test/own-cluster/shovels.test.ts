@@ -208,7 +208,7 @@ describe('a shovel', () => {
     });
     const parameters = [{ vhost: '/', component: 'shovel', name: 'narrow', value: { ...source, ...target } }];
     await http.ask('POST', '/api/definitions', { parameters });
-    await shovel('narrow', { ...source, ...target });
+    expect((await put('narrow', { ...source, ...target })).status).toBe(204);
     await untilState('narrow', 'running');
     const message = { routing_key: '', properties: {}, payload: 'x', payload_encoding: 'string' };
     await api.ask('POST', '/api/exchanges/%2F/amq.fanout/publish', message);
