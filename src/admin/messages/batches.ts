@@ -1,5 +1,6 @@
 /** Finds the batch of a job (`message/batch.ts`), counts its parts, and cancels it. */
 import type { SessionAccess } from '../../broker/access/session-access.ts';
+import type { Actor } from '../../broker/audit/audit-trail.ts';
 import { caughtUp } from '../../broker/gateway/ask-home.ts';
 import { type Cancel, messageStatus } from '../../broker/operators/message-status.ts';
 import type { FoundPage, QueuePosition } from '../../broker/operators/queued-message.ts';
@@ -27,7 +28,7 @@ import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { type MessageStates, noAnswer, type StatesGateway } from './message-states.ts';
 import { decodedResult } from './result-pieces.ts';
 
-type Dependencies = AskingDependencies & { readonly gateway: StatesGateway };
+type Dependencies = AskingDependencies & { readonly gateway: StatesGateway; readonly by?: Actor | undefined };
 
 interface Batch extends Omit<BatchRecord, 'queue'> {
   readonly queue: QueueRecord;
@@ -83,6 +84,8 @@ export async function cancelBatches(
       if (!page.ok) return page;
       const answered = await Promise.all(page.value.living.map(index => cancel(partIdOf(id, index), true)));
       if (answered.includes(false)) return noAnswer(queue.name);
+      const messages = answered.length;
+      if (messages > 0) deps.by?.did({ event: 'messages.deleted', vhost: queue.vhost, object: queue.name, messages });
     }
   }
   return succeeded(undefined);

@@ -167,14 +167,14 @@ export async function messageResult(
   const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
   if (state === 'done' && result === undefined && tellsOfDroppedResult(reason))
     throw new WarrenError('NO_RESULT', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`);
-  if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsed(result);
+  if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsedResult(result);
   const cause = state === 'done' ? 'its result is no longer known' : reason;
   const why = cause === undefined ? '' : `: ${cause}`;
   throw new WarrenError('NO_RESULT', `message '${id}' of queue '${queue}' is ${state}${why}`);
 }
 
 /** JSON is parsed, and text is returned as it is. Bytes are copied, because the response has the results of other jobs, too. */
-function parsed({ body, contentType }: JobResult): unknown {
+export function parsedResult({ body, contentType }: Pick<JobResult, 'body' | 'contentType'>): unknown {
   const bytes = Buffer.from(body);
   const isJson = contentType.replace(/;.*/s, '').trim().toLowerCase() === JSON_TYPE;
   if (isUtf8(bytes)) return isJson ? parseJson(bytes.toString()) : bytes.toString();

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { BATCH_HEADER, isPartCount, PARTS_HEADER, partIdOf, recordIdOf } from '../../message/batch.ts';
 import { Message } from '../consuming/message.ts';
-import { cancelMessage, messageResult, messageState } from '../job-state/message-state.ts';
+import { cancelMessage, messageResult, messageState, parsedResult } from '../job-state/message-state.ts';
 import { type Link, pathOf } from '../link/link.ts';
 import type { Broker } from '../queues/broker.ts';
 import { type Checks, checked, refuse, shortText } from '../values/checks.ts';
@@ -13,8 +13,8 @@ import { BatchPublisher, type ParentCalls, type PartQueue, type SavedBatch } fro
 import { jsonOfData } from './job-data.ts';
 import type { EffectiveArguments } from './job-declaration.ts';
 
-/** The number of results that `partResults` asks for at a time. */
-const RESULTS_AHEAD = 100;
+/** The number of results that `partResults` asks for at a time. The node returns fewer if they are large. */
+const RESULTS_AHEAD = 1_000;
 /** The name under which the state is saved among the steps of the parent. */
 const STEP = '#batch';
 
@@ -96,14 +96,23 @@ function callsOf({ broker: { link, questions }, queue, message }: Parent, id: st
 export async function* partResults({ broker, queue, message }: Parent): AsyncGenerator<unknown, void, undefined> {
   const { [BATCH_HEADER]: id, [PARTS_HEADER]: total } = message.headers;
   if (typeof id !== 'string' || !isPartCount(total)) throw invalid('only the final job of a batch has partResults');
-  for (let first = 0; first < total; first += RESULTS_AHEAD) {
-    const results = Array.from({ length: Math.min(RESULTS_AHEAD, total - first) }, (_, i) =>
-      messageResult(broker.questions, queue, partIdOf(id, first + i)),
-    );
-    for (const outcome of await Promise.allSettled(results)) {
+  const path = pathOf('warren/results/:vhost/:queue', broker.link.vhost, queue);
+  for (let first = 0; first < total;) {
+    const ids = Array.from({ length: Math.min(RESULTS_AHEAD, total - first) }, (_, i) => partIdOf(id, first + i));
+    const { results, read } = await broker.link.api('POST', path, { ids });
+    const stored = new Map(results.map(result => [result.id, result]));
+    const values = ids.slice(0, read).map(async part => {
+      const result = stored.get(part);
+      // Only the state of the part tells a handler that has returned nothing from a result that is gone.
+      if (result === undefined) return messageResult(broker.questions, queue, part);
+      const body = Buffer.from(result.payload, result.payload_encoding === 'base64' ? 'base64' : 'utf8');
+      return parsedResult({ body, contentType: result.content_type ?? '' });
+    });
+    for (const outcome of await Promise.allSettled(values)) {
       if (outcome.status === 'rejected') throw outcome.reason;
       yield outcome.value;
     }
+    first += read;
   }
 }
 
