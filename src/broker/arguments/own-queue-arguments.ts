@@ -356,3 +356,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     policy: { precedence: 'argument' },
   },
 ];
+
+/** Returns an argument in the table that is newer than release 1.1.0, and than a cluster of this version. */
+export const laterArgumentIn = (table: FieldTable, version: number): string | undefined =>
+  OWN_QUEUE_ARGUMENTS.find(({ name, since = 0 }: QueueArgument) => since > version && table.has(name))?.name;

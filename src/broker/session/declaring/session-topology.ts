@@ -1,3 +1,5 @@
+import { laterArgumentIn } from '../../arguments/own-queue-arguments.ts';
+import { notBeforeUpgrade } from '../../port/broker-error.ts';
 import type { QueueId } from '../../../lib/ids.ts';
 import { failed } from '../../../lib/result.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
@@ -118,6 +120,9 @@ export class SessionTopology {
     const undivided = whyOnePartition(request.arguments);
     if (undivided !== undefined && topology.queue(vhost, name) === undefined)
       return failed(invalidArgument({ kind: 'queue', vhost, name }, PARTITIONS, `"${undivided}"`));
+    // The machine would ignore an argument that its version does not know.
+    const later = laterArgumentIn(request.arguments, this.#deps.gateway.version);
+    if (later !== undefined && topology.queue(vhost, name) === undefined) return failed(notBeforeUpgrade(`argument '${later}' is`));
     const declared = await this.declare({ ...request, name }, serverNamed);
     if (!declared.ok) return declared;
     const { queue, created } = declared.value;

@@ -52,7 +52,14 @@ const KNOWN = {
 const rates = { published: 21, delivered: 22, got: 23, returned: 24, settled: 25, ready: 26, unacked: 27, resting: 28 };
 
 it('the numbers keep their positions', () => {
-  expect(statisticsOf(nodeId(1), ROW as never)).toEqual({ ...KNOWN, withoutRelease: 0, retrying: 0, node: 1, rates });
+  expect(statisticsOf(nodeId(1), ROW as never)).toEqual({
+    ...KNOWN,
+    withoutRelease: 0,
+    retrying: 0,
+    onHold: 0,
+    node: 1,
+    rates,
+  });
   const [id, ...told] = statisticsRow(queueId(7), KNOWN as QueueNumbers, rates);
   expect(id).toBe(7);
   for (const [at, part] of ROW.slice(1).entries()) {
