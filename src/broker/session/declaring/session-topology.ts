@@ -1,9 +1,8 @@
-import { laterArgumentIn } from '../../arguments/own-queue-arguments.ts';
-import { notBeforeUpgrade } from '../../port/broker-error.ts';
 import type { QueueId } from '../../../lib/ids.ts';
 import { failed } from '../../../lib/result.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { invalidArgument } from '../../arguments/argument-checks.ts';
+import { laterArgumentIn } from '../../arguments/own-queue-arguments.ts';
 import { PARTITIONS, whyOnePartition } from '../../arguments/partition-arguments.ts';
 import { ignoredDifferences } from '../../arguments/queue-argument-checks.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
@@ -22,7 +21,7 @@ import type {
   Result,
 } from '../../port/broker.ts';
 import type { BrokerError } from '../../port/broker-error.ts';
-import { moreThanShown } from '../../port/broker-error.ts';
+import { moreThanShown, notBeforeUpgrade } from '../../port/broker-error.ts';
 import { checkNotReserved, EVENT_EXCHANGE, LOG_EXCHANGE, withoutLineBreaks } from '../../port/names.ts';
 import type { OpenStream, SuperStream } from '../../port/stream.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
@@ -122,7 +121,8 @@ export class SessionTopology {
       return failed(invalidArgument({ kind: 'queue', vhost, name }, PARTITIONS, `"${undivided}"`));
     // The machine would ignore an argument that its version does not know.
     const later = laterArgumentIn(request.arguments, this.#deps.gateway.version);
-    if (later !== undefined && topology.queue(vhost, name) === undefined) return failed(notBeforeUpgrade(`argument '${later}' is`));
+    if (later !== undefined && topology.queue(vhost, name) === undefined)
+      return failed(notBeforeUpgrade(`argument '${later}' is`));
     const declared = await this.declare({ ...request, name }, serverNamed);
     if (!declared.ok) return declared;
     const { queue, created } = declared.value;
