@@ -11,11 +11,10 @@ const PROGRAMS = {
 };
 /** Files that applications import. `tsconfig.build.json` writes their types. */
 const LIBRARIES = { client: 'src/client/client.ts', testing: 'src/client/testing.ts' };
-/**
- * Packages that commands and the client need at their start. As 200 files, they would take most of its time. `devalue` is only an ES module,
- * which the libraries cannot require. All other packages stay in `node_modules`.
- */
-const ssr = { noExternal: ['@bufbuild/protobuf', '@grpc/grpc-js', '@js-sdsl/ordered-map', 'devalue', 'yaml'] };
+/** Packages that are part of the built files, because their many files would slow each start. All others stay in `node_modules`. */
+const IN_PROGRAMS = ['@bufbuild/protobuf', '@grpc/grpc-js', '@js-sdsl/ordered-map', 'yaml'];
+/** An application may override the version of grpc-js, so that stays outside. `devalue` is only an ES module, which CommonJS cannot require. */
+const IN_LIBRARIES = ['@bufbuild/protobuf', 'devalue'];
 
 const bundleOf = (input: Record<string, string>, output: Rolldown.OutputOptions): BuildOptions => ({
   ssr: true,
@@ -58,7 +57,7 @@ const libraries: Plugin = {
         emptyOutDir: false,
         license: { fileName: 'commonjs/licences.md' },
       },
-      ssr,
+      ssr: { noExternal: IN_LIBRARIES },
       plugins: [wrappers],
       logLevel: 'warn',
     });
@@ -80,7 +79,7 @@ export default defineConfig({
     ...bundleOf(PROGRAMS, { entryFileNames: '[name].js', chunkFileNames: 'chunks/[name]-[hash].js' }),
     emptyOutDir: true,
   },
-  ssr,
+  ssr: { noExternal: IN_PROGRAMS },
   plugins: [libraries, compileCache],
   logLevel: 'warn',
 });
