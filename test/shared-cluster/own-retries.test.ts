@@ -93,24 +93,33 @@ describe.concurrent('the queue decides what follows a failure', () => {
     }
   });
 
-  it('sends a single attempt once to a webhook that crashes on a connection which has worked before', async context => {
-    const jobs = await warren.jobs('payments', QUEUE);
-    const called: unknown[] = [];
-    const server = new LoopbackServer(
-      createServer((request, response) => {
-        const isFirst = called.push(request.headers['x-message-id']) === 1;
-        request.resume().on('end', () => (isFirst ? response.end() : request.socket.destroy()));
-      }),
-    );
-    await server.open();
-    context.onTestFinished(() => server.close());
-    const value = { 'src-uri': 'amqp://', 'src-queue': 'payments', 'dest-uri': `http://${server.authority}/` };
-    await new HttpTestClient(cluster.ports[0]!.management).ask('PUT', '/api/parameters/shovel/%2F/payments', { value });
-    await (await jobs.publish(1, { id: 'first' })).result();
-    const job = await jobs.publish(1, { id: 'once', attempts: 1 });
-    await eventually('the job to fail', async () => (await job.status()).state === 'failed');
-    context.expect(called).toEqual(['first', 'once']);
-  });
+  it.for([
+    ['job', QUEUE, { attempts: 1 }],
+    ['queue', { attempts: 1 }, {}],
+  ] as const)(
+    'sends the single attempt of a %s once to a webhook that crashes on a connection which has worked before',
+    async ([whose, settings, own], context) => {
+      const name = `payments-${whose}`;
+      const jobs = await warren.jobs(name, settings);
+      const called: unknown[] = [];
+      const server = new LoopbackServer(
+        createServer((request, response) => {
+          const isFirst = called.push(request.headers['x-message-id']) === 1;
+          request.resume().on('end', () => (isFirst ? response.end() : request.socket.destroy()));
+        }),
+      );
+      await server.open();
+      context.onTestFinished(() => server.close());
+      const value = { 'src-uri': 'amqp://', 'src-queue': name, 'dest-uri': `http://${server.authority}/` };
+      await new HttpTestClient(cluster.ports[0]!.management).ask('PUT', `/api/parameters/shovel/%2F/${name}`, {
+        value,
+      });
+      await (await jobs.publish(1, { id: 'first' })).result();
+      const job = await jobs.publish(1, { id: 'once', ...own });
+      await eventually('the job to fail', async () => (await job.status()).state === 'failed');
+      context.expect(called).toEqual(['first', 'once']);
+    },
+  );
 
   it('lists the own attempts of a failed job that has no state', async ({ expect }) => {
     const jobs = await warren.jobs('unnamed', { retryAfterMs: 1 });

@@ -28,6 +28,8 @@ export interface Holder {
   readonly cancellations: Cancellations;
   /** The size of the largest result that the node accepts. */
   readonly resultBytesMax: number;
+  /** The number of attempts that the queue allows, if the node has reported it. */
+  readonly maxAttempts?: number | undefined;
   /** Whether the client has heard from a node so recently that the queue cannot have given the message to another. */
   isSure(hold: Hold): boolean;
   /** Returns false if the settlement has no effect, because the message is settled, or is delivered again. */
@@ -82,10 +84,10 @@ export class Hold {
     return this.#state !== 'held' && this.#state !== 'doubted';
   }
 
-  /** Whether the job asks for a single attempt. */
+  /** Whether the job or its queue allows only a single attempt. */
   get isSingleAttempt(): boolean {
     const headers = fromFields(this.#headers ?? {});
-    return isSingleAttempt(readOwnRetries(name => headers[name]));
+    return this.holder.maxAttempts === 1 || isSingleAttempt(readOwnRetries(name => headers[name]));
   }
 
   /** The reason of the signal, if it is aborted and the handler has read it. */

@@ -426,7 +426,7 @@ export class Webhook {
     const call = this.#endpoints.begin(endpoint, job.place ?? id, nowMs);
     this.#rate.add(nowMs);
     this.#calls++;
-    const isSentOnce = isSingleAttempt(job.own);
+    const isSentOnce = this.#isSingleAttempt(job);
     this.#end(job, call, nowMs, await this.#caller.call({ address, headers, body, isSentOnce }));
     this.#calls--;
     this.#slots?.ended(job, clock.monotonicMs());
@@ -469,7 +469,7 @@ export class Webhook {
     this.#reconcile();
     const askedMs = verdict.how === 'later' ? (verdict.pauseMs ?? 0) : 0;
     // The request may have had its effect, although the endpoint backs off.
-    const mustNotRepeat = isSingleAttempt(job.own) && verdict.how === 'fail' && verdict.down !== 'host';
+    const mustNotRepeat = this.#isSingleAttempt(job) && verdict.how === 'fail' && verdict.down !== 'host';
     if (verdict.how === 'discard') this.#fail(job, 'discard', verdict.reason);
     else if (counts || mustNotRepeat) this.#fail(job, 'fail', verdict.reason, askedMs);
     else {
@@ -492,6 +492,10 @@ export class Webhook {
       this.#failing.gaveUp(nowMs);
     }
     this.#settle(taken, how, { pauseMs: askedMs, reason: failureReason(reason), safeDefaults: true });
+  }
+
+  #isSingleAttempt({ own, source }: Taken): boolean {
+    return isSingleAttempt(own) || this.#configOf(source)?.deliveryLimit === 0;
   }
 
   #configOf({ vhost, name: queue }: Source): QueueConfig | undefined {

@@ -20,14 +20,18 @@ it.each([
 });
 
 it.each([
-  [{}, false],
-  [{ 'x-warren-attempts': 2 }, false],
-  [{ 'x-warren-attempts': 1 }, true],
-])('reports the error of a job with %j while its lease is in doubt: %s', (headers, isReported) => {
-  const delivery = create(DeliverySchema, { number: 1n, receipt: 1n, message: { headers: toFields(headers) } });
-  const hold = new Hold({} as Holder, delivery, 0);
-  const lease = new Lease({} as Link, 'payments');
-  lease.delivered(hold);
-  hold.doubt();
-  expect(lease.settled(hold, { how: 'retry', pauseMs: 0, reason: 'no answer' })).toBe(isReported);
-});
+  [{}, 10, false],
+  [{ 'x-warren-attempts': 2 }, 10, false],
+  [{ 'x-warren-attempts': 1 }, 10, true],
+  [{}, 1, true],
+])(
+  'reports the error of a job with %j, of at most %i attempts, while its lease is in doubt: %s',
+  (headers, maxAttempts, isReported) => {
+    const delivery = create(DeliverySchema, { number: 1n, receipt: 1n, message: { headers: toFields(headers) } });
+    const hold = new Hold({ maxAttempts } as Holder, delivery, 0);
+    const lease = new Lease({} as Link, 'payments');
+    lease.delivered(hold);
+    hold.doubt();
+    expect(lease.settled(hold, { how: 'retry', pauseMs: 0, reason: 'no answer' })).toBe(isReported);
+  },
+);
