@@ -85,7 +85,7 @@ it('brings back dead letters that wait for an exchange, a binding or room', asyn
   expect((await http.ask('PUT', '/api/global-parameters/warren-restore', { value: note })).status).toBeLessThan(300);
   expect(await runWarren(third, 'restore', join(directory, 'letters'), '--again', '--yes')).toMatchObject({
     ...all14,
-    error: expect.stringContaining('are deleted first'),
+    error: expect.stringContaining('with up to 14 messages'),
   });
   await expect.poll(() => waiting(third)).toEqual(stuck);
 

@@ -85,7 +85,7 @@ export class Removals {
       for (const shard of questions.shards()) {
         const mark = await leaderAnswer(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
         if (!mark.ok) return mark;
-        messages += mark.value.ready + mark.value.delayed;
+        messages += mark.value.ready + mark.value.delayed + (mark.value.deadLetters ?? 0);
       }
     }
     const others = await this.#outsideOfQueues(container);

@@ -15,6 +15,8 @@ export interface QueueMark {
   readonly unacked: number;
   /** The number of done jobs in the queue's history, if the question has asked for it. */
   readonly done?: number | undefined;
+  /** The number of dead letters that wait for their target; in a delayed exchange, that of due messages. Missing if there are none. */
+  readonly deadLetters?: number;
   /** Whether the queue is paused. */
   readonly isPaused: boolean;
   /** The number of messages that operators have moved to other queues since the declaration. */
