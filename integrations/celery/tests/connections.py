@@ -170,11 +170,13 @@ class Workers(LeaseScene):
             self.start(pool)
             until("events", lambda: self.app.control.enable_events(reply=True, limit=1))
             results = [self.hold("meanwhile"), self.hold("afterwards")]
-            self.proxy.refuses = True
             self.cut(2)
+            self.proxy.refuses = True
+            self.proxy.cut()
             self.let_go("meanwhile")
-            self.end_of(results[0])
+            until("the end", lambda: self.logged("succeeded"))
             self.proxy.refuses = False
+            self.end_of(results[0])
             self.end_of(self.s("add", 1, 2).delay())
             self.let_go("afterwards")
             until("events", lambda results=results, is_told=is_told: all(map(is_told, results)))

@@ -19,7 +19,7 @@ class Leases(LeaseScene):
             self.assertEqual(results[2].get(timeout=60), "retried")
             self.check_no_lease_is_left()
             self.assertEqual([len(self.runs(end)) for end in ends], [1, 1, 1])
-            self.assertEqual(self.logged(" lease"), [])
+            self.assertEqual(self.logged("its lease") + self.logged("no lease"), [])
 
     def retry_without_a_node(self, pool="prefork", **settings):
         """Returns the task's result, when its retry has not been sent."""

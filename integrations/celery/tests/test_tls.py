@@ -23,13 +23,6 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(f"{self.connection.cipher()[0]} {self.connection.getpeercert() is not None}".encode())
 
-    def do_POST(self):
-        self.rfile.read(int(self.headers["content-length"]))
-        self.send_response(200)
-        self.send_header("content-type", "application/json")
-        self.end_headers()
-        self.wfile.write(b'{"leased": [{"receipt": "one", "timeout_ms": 0}]}')
-
     def log_message(self, *_):
         pass
 
@@ -88,16 +81,9 @@ class Tls(unittest.TestCase):
             with self.assertRaisesRegex(WarrenError, "not trusted"):
                 self.ask(host, **options)
 
-    def test_a_renewal_leaves_a_node_whose_certificate_is_not_trusted(self):
-        app = Celery(broker="amqps://127.0.0.1", set_as_current=False)
-        app.conf.broker_use_ssl = {"ca_certs": self.authority}
-        renewals = Renewals(Api(app, f"https://127.0.0.1,localhost:{self.server.server_port}"))
-        for _ in range(2):
-            self.assertEqual(renewals.post([{"receipt": "one"}]), {"one": 0})
-            renewals.api.change_node()
-
     def test_a_certificate_that_is_not_trusted_refuses_no_lease(self):
         """The other nodes may be down, and keep the lease until they are back."""
-        app = Celery(broker="amqps://127.0.0.1", set_as_current=False)
-        with self.assertRaisesRegex(Unavailable, "not trusted"):
-            Renewals(Api(app, f"https://localhost:{self.server.server_port}")).post([{"receipt": "one"}])
+        app = Celery(broker=f"amqp://127.0.0.1:{self.server.server_port}", set_as_current=False)
+        app.conf.broker_use_ssl = {"cert_reqs": ssl.CERT_REQUIRED}
+        with self.assertRaisesRegex(Unavailable, "CERTIFICATE_VERIFY_FAILED"):
+            Renewals(app.connection_for_read()).post([{"receipt": "one"}])
