@@ -78,12 +78,16 @@ class Returned(Redriven):
         sent = self.s("write", f"{self.file}-sent").set(queue="celery.plain")
         header = [sent, self.s("add", "!").set(**self.refuse())]
         self.app.amqp.queues.add(Queue("celery.plain", no_declare=True))
-        result = (self.s("receipt", self.file, 1).set(task_id="paid") | chord(header, self.s("add", []))).delay()
+        body = self.s("write", f"{self.file}-body").set(queue="celery.plain")
+        (self.s("receipt", self.file, 1).set(task_id="paid") | chord(header, body)).delay()
         self.reason("paid")
         self.permit(write=".*")
         self.redrive("paid")
-        until("body", lambda: self.app.AsyncResult(result.id).state == "SUCCESS")
-        self.assertEqual(result.result, [None, f"{lines(self.file)[0]}!"])
+        until("body", lambda: lines(f"{self.file}-body"))
+        until(
+            "the end of the poll", lambda: not administer("GET", "queues", self.vhost.name, "celery.plain")["messages"]
+        )
+        self.assertEqual(lines(f"{self.file}-body"), [str([None, f"{lines(self.file)[0]}!"])])
         self.assertEqual(lines(f"{self.file}-sent"), lines(self.file))
 
     def test_a_task_that_passes_on_the_failure_of_another_one_runs_again(self):

@@ -153,6 +153,8 @@ def make_app(settings):
         warren_celery.api.OUTAGE_SECONDS = settings["api_seconds"]
     if "silence_seconds" in settings:
         warren_celery.hung_nodes.SILENCE_SECONDS = settings["silence_seconds"]
+    if "postpones_nothing" in settings:
+        warren_celery.reasons.RETRY_AFTER = "x-ignored"
     if "frame_bytes_min" in settings:
         warren_celery.stack_traces.FRAME_BYTES_MIN = settings["frame_bytes_min"]
     if "waits_when_ready" in settings:

@@ -7,6 +7,7 @@ import time
 from contextlib import ExitStack
 
 from celery import chord
+from celery.exceptions import ChordError
 from cluster import CLUSTER, LIMIT_SECONDS, Proxy, Vhost, administer, until
 from kombu import Queue
 from scene import Scene
@@ -28,6 +29,19 @@ for app in earlier, later:
     assert app.conf.broker_transport_options == {"confirm_publish": True, "connect_retries_timeout": 9, "read_timeout": 5}
 elsewhere.conf.broker_url = "memory://"
 assert elsewhere.send_task("any").id and elsewhere.conf.result_backend is None
+"""
+# uWSGI forks in this way.
+FORKING = """
+import celery, ctypes, os, sys, warren_celery
+def publish():
+    app = celery.Celery(broker=sys.argv[1])
+    warren_celery.setup(app, results=False)
+    with app.connection() as connection:
+        app.send_task("any", connection=connection)
+publish()
+if ctypes.PyDLL(None).fork():
+    assert os.wait()[1] == 0
+publish()
 """
 
 
@@ -98,6 +112,22 @@ class JobQueues(NewScene):
         self.assertGreater(time.monotonic() - began, 2.4)
         self.assertEqual((len(lines(self.file)), len(lines(f"{self.file}-pay"))), (6, 1))
 
+    def test_a_task_that_returns_before_its_turn_waits_in_the_worker(self):
+        """During an upgrade, a queue returns each postponed task at once, which would never end."""
+        self.open_new(task_annotations={"write": {"rate_limit": "1/h"}}, postpones_nothing=True)
+        settings = {"delayed-retry-min": 1, "delayed-retry-multiplier": 1}
+        administer("PUT", "warren", "job-queues", self.vhost.name, "celery", body={"settings": settings})
+        for i in range(2):
+            self.s("write", i, self.file).delay()
+        self.work("--logfile", log := f"{self.file}.log", "--loglevel", "info")
+
+        def deliveries():
+            return sum("Task write" in line and "received" in line for line in lines(log))
+
+        until("the return", lambda: deliveries() >= 3)
+        self.assertEqual([self.get(self.s("add", 1, i)) for i in range(3)], [1, 2, 3])
+        self.assertEqual((deliveries(), len(lines(self.file))), (3, 1))
+
     def test_an_import_sets_up_each_application(self):
         done = subprocess.run([sys.executable, "-c", AUTOMATIC], capture_output=True, text=True, timeout=LIMIT_SECONDS)
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -119,6 +149,14 @@ class Publishing(NewScene):
             self.s("add", 1, 2).delay()
         except warren_celery.Unroutable:
             return True
+
+    def test_processes_that_fork_without_the_hooks_of_python_lose_no_task(self):
+        self.open_new()
+        command = [sys.executable, "-c", FORKING, self.vhost.urls[0]]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT_SECONDS)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        with self.app.connection() as connection:
+            self.assertEqual(connection.default_channel.queue_declare("celery", passive=True).message_count, 3)
 
     def test_a_publish_whose_confirm_is_lost_is_stored_once(self):
         self.open_new()
@@ -157,6 +195,17 @@ class Workflows(NewScene):
             result.forget()
         until("the end of the polls", lambda: self.queue("celery")["messages"] == 0)
         self.assertEqual((lines(self.file), self.queue("celery.failed")["messages"]), (["[2, 3, 4]"] * 4, 0))
+
+    def test_a_chord_whose_id_is_used_again_has_a_poll_of_its_own(self):
+        self.open_new()
+        self.work()
+        first, second = (
+            chord([self.s("add", 1, 1), last], self.s("total")) for last in (self.s("add", 1, 2), self.s("fail"))
+        )
+        self.assertEqual(self.get(first.set(task_id="report")), 5)
+        result = second.set(task_id="report").apply_async(task_id="its body")
+        with self.assertRaises(ChordError):
+            self.app.AsyncResult(result.id).get(timeout=LIMIT_SECONDS)
 
     def test_a_chord_needs_no_poll(self):
         self.open_new(task_annotations={"celery.chord_unlock": {"rate_limit": "1/h"}})

@@ -10,6 +10,7 @@ import secrets
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
+from functools import lru_cache
 from typing import Any
 
 from kombu.exceptions import KombuError
@@ -32,37 +33,35 @@ class Unroutable(KombuError):
     """No queue has taken the task."""
 
 
-class _Sequences:
-    def __init__(self) -> None:
-        self.reset()
-        os.register_at_fork(after_in_child=self.reset)
+@lru_cache(maxsize=1)
+def _sequences_of(pid: int) -> tuple[list[tuple[int, int]], Iterator[int]]:
+    """The idle ids with their last numbers, and the counter of lasting sequences.
 
-    def reset(self) -> None:
-        # Each id has one publish at a time, so a publish that hangs is never too old for the shard.
-        self.idle: list[tuple[int, int]] = []
-        self._lasting = itertools.count(NUMBERS_MAX * (_FIRST + secrets.randbits(47)))
-
-    def lasting(self) -> list[int]:
-        """A sequence for a message that several processes may publish, at any later time."""
-        publisher, number = divmod(next(self._lasting), NUMBERS_MAX)
-        return [publisher, _FIRST + number, 0]
+    A child with those of its parent would have its tasks confirmed as duplicates. uWSGI forks without Python's hooks.
+    """
+    return [], itertools.count(NUMBERS_MAX * (_FIRST + secrets.randbits(47)))
 
 
-sequences = _Sequences()
+def lasting_sequence() -> list[int]:
+    """A sequence for a message that several processes may publish, at any later time."""
+    publisher, number = divmod(next(_sequences_of(os.getpid())[1]), NUMBERS_MAX)
+    return [publisher, _FIRST + number, 0]
 
 
 @contextmanager
 def publishing(message_id: str, outlives_expiry: bool) -> Iterator[None]:
     """Within this block, all publishes with this message id are the same one."""
+    # Each id has one publish at a time, so a publish that hangs is never too old for the shard.
+    idle, _ = _sequences_of(os.getpid())
     publisher, last = _FIRST + secrets.randbits(47), _FIRST
     with suppress(IndexError):
-        publisher, last = sequences.idle.pop()
+        publisher, last = idle.pop()
     token = _current.set((message_id, [publisher, last + 1, last], outlives_expiry))
     try:
         yield
     finally:
         _current.reset(token)
-        sequences.idle.append((publisher, last + 1))
+        idle.append((publisher, last + 1))
 
 
 def _publish_once(publish: internals.Call, channel: Any, message: Any, **options: Any) -> Any:

@@ -63,8 +63,8 @@ def _pause_since(since: float) -> float:
 
 
 def _read_ahead(poll: Any, backend: Results, kwargs: dict[str, Any]) -> None:
-    group_id, body = poll.request.args[:2]
-    if MEMBERS in body["options"] and not header_of(poll.request, RESTARTED) and backend.is_body_sent(group_id):
+    body = poll.request.args[1]
+    if MEMBERS in body["options"] and not header_of(poll.request, RESTARTED) and backend.is_body_sent(body):
         poll.request.update({IS_OVER: True})
         return
     values = backend.decode(zlib.decompress(b64decode(kwargs[CARRIED]))) if CARRIED in kwargs else {}
