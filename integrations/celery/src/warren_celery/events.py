@@ -77,17 +77,18 @@ class KeepingEvents(bootsteps.StartStopStep):
             start(consumer)
         finally:
             consumer.connection_for_write = for_write
-
-    def start(self, consumer: Any) -> None:
+        # This cannot wait for the start of this step: running tasks use the new dispatcher, and another step can fail.
         earlier, dispatcher = self._dispatcher, consumer.event_dispatcher
-        if dispatcher is None:
-            return
         self._dispatcher = dispatcher
         if earlier is not None:
             # Keep the enabled event groups across the reconnect: Flower enables task events by a remote command.
             dispatcher.groups.update(earlier.groups)
             internals.share_event_buffer(earlier, dispatcher)
-            consumer.on_send_event_buffered()
+
+    def start(self, consumer: Any) -> None:
+        if (dispatcher := self._dispatcher) is None:
+            return
+        consumer.on_send_event_buffered()
         if self._is_managed:
             self._is_lost, self._connects_at = False, 0.0
             if internals.open_connection(dispatcher.connection):
