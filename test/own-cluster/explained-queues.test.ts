@@ -161,6 +161,14 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     wanted: ['group', 'worker: none'],
   },
+  'a group behind a message on hold': {
+    arguments: { 'x-group-header': 'customer', 'x-on-failure': 'hold' },
+    play: async stage => {
+      await stage.work((channel, message) => channel.nack(message, false, false));
+      await stage.publish(3, { headers: { customer: 'a' } });
+    },
+    wanted: ['on-hold', 'group-on-hold', 'worker: none'],
+  },
   'the rate of a group': {
     arguments: { 'x-group-header': 'customer', 'x-group-rate-limit': 0.01 },
     play: async stage => {
@@ -284,6 +292,8 @@ it.each(Object.entries(CASES))(
 const ELSEWHERE = ['moving', 'regrouping', 'dead-letters', 'recovering', 'busy', 'credit', 'no-leader', 'silent-node'];
 /** `test/shared-cluster/leases.test.ts` draws this one. */
 const LEASED = 'leased';
+/** `backoff.test.ts` draws this one. */
+const BACKOFF = 'backoff';
 /** `stopping-node.test.ts` draws this one. */
 const STOPPING = 'stopping';
 /** These last no longer than an entry of the log. */
@@ -291,7 +301,7 @@ const PASSING = ['ended', 'next'];
 
 it('draws each reason', () => {
   const drawn = Object.values(CASES).flatMap(({ wanted }) => wanted.map(one => one.replace(/^.*: /, '')));
-  expect(new Set([...drawn, ...ELSEWHERE, LEASED, STOPPING, ...PASSING])).toEqual(
+  expect(new Set([...drawn, ...ELSEWHERE, LEASED, BACKOFF, STOPPING, ...PASSING])).toEqual(
     new Set([...Object.keys(OF_MESSAGES), ...Object.keys(OF_CONSUMER)]),
   );
 });
