@@ -34,8 +34,8 @@ export const LOAD: readonly Row[] = [
       'a node with 2 GiB keeps the 21,600,000 ids of a day at 250 jobs per second, and restarts with them; an id takes at most 32 bytes, and ten times as many make a job no slower',
     paths: `src/queue/state/id-window.ts src/queue/pages/id-page.ts src/queue/pages/id-table.ts
       src/queue/rules/arriving src/cluster/node-session/record-room.ts src/cluster/node-session/id-room.ts`,
-    short: [program('day-of-ids --ids 300000 --jobs 10000')],
-    full: [program('day-of-ids')],
+    short: [program('day-of-ids --ids 300000 --jobs 10000'), tests('serial', 'full-of-ids')],
+    full: [program('day-of-ids'), tests('serial', 'full-of-ids')],
   },
   {
     name: 'records-upgrade',
