@@ -380,7 +380,9 @@ describe.concurrent('a job queue', () => {
     await expect.poll(() => jobs.counts()).toMatchObject({ failed: 1 });
     for (const id of ['running', 'waiting']) await jobs.publish(id, { id, group: 'a' });
     await jobs.publish('delayed', { id: 'delayed', delayMs: HOUR_MS });
-    await expect.poll(() => jobs.counts()).toEqual({ waiting: 1, delayed: 1, running: 1, failed: 1, isPaused: false });
+    await expect
+      .poll(() => jobs.counts())
+      .toEqual({ waiting: 1, delayed: 1, running: 1, failed: 1, done: 1, isPaused: false });
     const all = await listed(jobs);
     const states = Object.entries({ running: 1, waiting: 0, delayed: 0, failed: 2, done: 1 });
     expect(all).toMatchObject(states.map(([state, attempts]) => ({ id: state, data: state, state, attempts })));

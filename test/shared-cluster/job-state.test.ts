@@ -295,7 +295,7 @@ it('brings back what a purge by mistake took, without the jobs that were done', 
   expect(out).toBe('replayed 2 messages\n');
   expect(error).toContain('1 was left out: the queue does not remember whether it was done');
   const ids = [await taken('purged'), await taken('purged'), await taken('purged')].map(
-    one => one.properties.messageId,
+    ({ properties }) => properties.headers?.['x-replayed-from']?.id ?? properties.messageId,
   );
   expect(ids).toEqual(['new', 'lost 1', 'lost 2']);
 });

@@ -15,7 +15,7 @@ import { transformWithOxc } from 'vite';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { parse as parseYaml } from 'yaml';
-import { connect, type JobHandle, lazyJobs, type Message, type Warren } from '../../src/client/client.ts';
+import { connect, type JobHandle, lazyJobs, type Message, RetryError, type Warren } from '../../src/client/client.ts';
 import { startBroker } from '../../src/client/testing.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { atHome, runSample, samplesIn, warrenCommandsIn } from '../harness/documents/samples.ts';
@@ -222,6 +222,19 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
   'docs/reference/client.md, Declare': async code => {
     await runSample(code, { warren });
     await hold({ mails: 1 });
+  },
+  'docs/reference/job-queues.md, Keep the last job': async code => {
+    const index = await warren.jobs('index');
+    for (const text of ['old', 'new']) await runSample(code, { index, page: { id: 'home', text } });
+    expect(await Array.fromAsync(index.list(), ({ data }) => data)).toEqual([{ id: 'home', text: 'new' }]);
+  },
+  'docs/reference/job-queues.md, Pause the queue for a provider': async code => {
+    const mails = await warren.jobs('mails');
+    await mails.publishAll([1, 2]);
+    const response = new Response(null, { status: 429, headers: { 'retry-after': '3600' } });
+    mails.work(() => runSample(code, { response, RetryError }));
+    await expect.poll(() => run('queues', 'explain', 'mails')).toContain('pausesQueue');
+    expect(await mails.counts()).toMatchObject({ waiting: 1, delayed: 1, running: 0 });
   },
   'docs/use/connect.md, Node.js': async code => {
     const amqp = {
@@ -558,6 +571,7 @@ it('the commands of the documents', async () => {
   for (const queue of ['events', 'orders.again', 'orders.failed', 'invoices', 'jobs.mail', 'jobs.failed', 'reports'])
     await channel.assertQueue(queue);
   await channel.assertQueue('exports', { arguments: { 'x-group-header': 'customer' } });
+  await warren.jobs('bookings', { groupHeader: 'customer', onFailure: 'hold' });
   await run('definitions', 'export', 'definitions.json');
   const commands = [...blocks.values()].flatMap(warrenCommandsIn);
   const told: string[] = [];
