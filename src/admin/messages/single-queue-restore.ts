@@ -45,7 +45,7 @@ interface SingleQueueDependencies extends AskingDependencies {
 /** The messages of one publisher. A shard must remember all its numbers, although partitions or refusals can leave a gap after each. */
 const PUBLISHER_MESSAGES = 2 * PUBLISHER_RANGES_MAX;
 
-/** The maximum number of job ids that a command remembers. After them, it begins anew. */
+/** The maximum number of job ids that a command remembers. At this number, it forgets them and starts again. */
 const OWN_IDS_MAX = 500_000;
 
 export class SingleQueueRestore {

@@ -32,7 +32,7 @@ export interface Kept {
   readonly perMs: number;
   /** How far back the entries reach, if some were dropped for lack of memory within `wantedMs`. */
   readonly cutToMs: number | undefined;
-  /** Of ids: whether the queue refuses new ones for lack of memory, and the time from the first one to the last one. */
+  /** Only for ids: whether the queue refuses new ids for lack of memory, and the time between its first and its last id. */
   readonly isRefused?: boolean;
   readonly keptMs?: number;
 }
