@@ -126,6 +126,14 @@ groups:
           summary: "{{ $value }} messages are ready, and the backlog is growing"
           description: "Consumers are missing or too slow."
 
+      - alert: WarrenJobsWaitLong
+        expr: max by (namespace, job) (warren_oldest_job_age_seconds{job="warren"}) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The oldest job has been due for {{ $value | humanizeDuration }}"
+          description: "Workers are missing or too slow, or a queue is paused. The page Jobs of the web UI shows the oldest job of each queue."
+
       - alert: WarrenWorkStalled
         expr: max by (namespace, job) (warren_stalled_work{job="warren"}) > 0
         for: 1m
