@@ -58,10 +58,11 @@ describe('metrics', () => {
     const labels = '{protocol="amqp091"}';
     expect(values.get(`rabbitmq_global_messages_received_confirm_total${labels}`)).toBe(6);
     expect(values.get(`rabbitmq_global_messages_confirmed_total${labels}`)).toBe(6);
-    expect(await sum('rabbitmq_queue_messages_ready')).toBe(4);
-    expect(await sum('warren_backlog_messages')).toBe(4);
-    expect(await sum('warren_oldest_job_age_seconds')).toBeGreaterThan(0);
-    expect(await sum('rabbitmq_queues')).toBe(2);
+    // Only leaders report queues, so none does while a new cluster transfers the leadership of their shard.
+    await expect.poll(() => sum('rabbitmq_queue_messages_ready')).toBe(4);
+    await expect.poll(() => sum('warren_backlog_messages')).toBe(4);
+    await expect.poll(() => sum('warren_oldest_job_age_seconds')).toBeGreaterThan(0);
+    await expect.poll(() => sum('rabbitmq_queues')).toBe(2);
     expect(await sum('rabbitmq_connections')).toBe(1);
     // Counters exist before the first event.
     expect(values.get('rabbitmq_channel_messages_unroutable_returned_total')).toBe(0);
