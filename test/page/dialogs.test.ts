@@ -405,6 +405,10 @@ describe('undoing a removal', () => {
     ['federation-upstream', 'parameters', 'federation-upstreams', () => ({ uri: 'amqp:///chosen' })],
   ])('of a %s on the page %s keeps its pause, or lets it run on', async (component, place, controls, definition) => {
     const path = `parameters/${component}/%2F/undone`;
+    if (component === 'schedule') {
+      await put('queues/%2F/held', { durable: true });
+      onTestFinished(async () => void (await test.http.ask('DELETE', '/api/queues/%2F/held')));
+    }
     await put(path, { value: definition() });
     onTestFinished(async () => void (await test.http.ask('DELETE', `/api/${path}`)));
     for (const wasPaused of [false, true]) {

@@ -74,6 +74,9 @@ it.each(seeds(10))('a sloppy application harms only its bad calls (SEED=%i)', as
       await (Object(result).next?.() ?? Object(result).ended);
     } catch (error) {
       if (error instanceof PermanentError && isOversizedStep(call)) expect(error.message).toContain('is not run');
+      // This test reads the result of each step, also one that could not be saved.
+      else if (error instanceof PermanentError && call.name === 'step')
+        expect(error.message).toContain('its result was dropped');
       else if (!(error instanceof WarrenError) || STUMBLES.includes(error.code)) faults.push(`${text}: ${error}`);
     }
     pending.delete(text);
