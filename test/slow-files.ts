@@ -27,7 +27,7 @@ export const SLOW_UNITS = [
     'cli/completion',
     'cli/offline',
     'client/client',
-    'cluster/node-session/record-room',
+    'cluster/node-session/record-capacity',
     'cluster/shard/dead-letter-sender',
     'cluster/shard/shard-stream',
     'generated',

@@ -142,10 +142,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * Folder -> its rooms, from the highest to the lowest. Files import from their own room and from lower ones; those directly in the
- * folder stand above all of its rooms, or where the dot is.
+ * Folder -> its subfolders, from the highest to the lowest. Files import from their own subfolder and from lower ones; those directly in the
+ * folder stand above all of its subfolders, or where the dot is.
  */
-const ROOMS: Readonly<Record<string, readonly string[]>> = {
+const SUBFOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/storage': ['journal', 'checkpoints', 'files'],
   'src/replication': ['replica', 'transport'],
   'src/admin': ['collect', '.', 'definitions', 'diagnostics', 'tasks', 'messages', 'parameters', 'lists', 'rows'],
@@ -399,23 +399,26 @@ describe('the code base', () => {
     expect(wrong.map(({ path, target }) => `${path} imports ${target}`)).toEqual([]);
   });
 
-  it.each(Object.keys(ROOMS))('%s has the rooms that are named, and imports between them run downwards', folder => {
-    const rooms = ROOMS[folder]!;
-    /** 0 for files directly in the folder, unless the order names them. */
-    const heightOf = (path: string): number => {
-      const [room, file] = path.slice(folder.length + 1).split('/');
-      const place = rooms.indexOf(file === undefined ? '.' : room!);
-      return place === -1 && file !== undefined ? Number.NaN : place + 1;
-    };
-    const within = sources.filter(({ path }) => path.startsWith(`${folder}/`));
-    const unnamed = within.filter(({ path }) => Number.isNaN(heightOf(path))).map(({ path }) => path);
-    const wrong = within.flatMap(({ path, text }) =>
-      importsOf(path, text)
-        .filter(target => target.startsWith(`${folder}/`) && heightOf(target) < heightOf(path))
-        .map(target => `${path} imports ${target}`),
-    );
-    expect([...unnamed, ...wrong]).toEqual([]);
-  });
+  it.each(Object.keys(SUBFOLDERS))(
+    '%s has the subfolders that are named, and imports between them run downwards',
+    folder => {
+      const subfolders = SUBFOLDERS[folder]!;
+      /** 0 for files directly in the folder, unless the order names them. */
+      const heightOf = (path: string): number => {
+        const [subfolder, file] = path.slice(folder.length + 1).split('/');
+        const place = subfolders.indexOf(file === undefined ? '.' : subfolder!);
+        return place === -1 && file !== undefined ? Number.NaN : place + 1;
+      };
+      const within = sources.filter(({ path }) => path.startsWith(`${folder}/`));
+      const unnamed = within.filter(({ path }) => Number.isNaN(heightOf(path))).map(({ path }) => path);
+      const wrong = within.flatMap(({ path, text }) =>
+        importsOf(path, text)
+          .filter(target => target.startsWith(`${folder}/`) && heightOf(target) < heightOf(path))
+          .map(target => `${path} imports ${target}`),
+      );
+      expect([...unnamed, ...wrong]).toEqual([]);
+    },
+  );
 
   it('has no cycle of imports of values', () => {
     expect(cyclesIn(new Map(sources.map(({ path, text }) => [path, valueImportsOf(path, text)])))).toEqual([]);

@@ -1,6 +1,6 @@
 import type { Actor } from '../broker/audit/audit-trail.ts';
 import { accessNotes, auditBindings, auditChanges } from '../broker/audit/change-notes.ts';
-import { type Asked, type AskLeader, LEADER_QUESTIONS } from '../broker/operators/leader-questions.ts';
+import { type Asked, type AskLeader, LEADER_QUERIES } from '../broker/operators/leader-queries.ts';
 import { VHOST_SETTINGS } from '../broker/policies/vhost-settings.ts';
 import { queueNameOfHistory } from '../broker/topology/history-queues.ts';
 import { auditedWork } from './cluster-work.ts';
@@ -17,7 +17,7 @@ export function auditedDependencies(deps: ManagementDependencies, by: Actor): Ma
     gateway: auditedGateway(deps.gateway, by),
     administration: deps.administration.noting(accessNotes(by)),
     openSession: vhost => deps.openSession(vhost, by),
-    questions: { ...deps.questions, ask: auditedAsk(deps.questions.ask, by) },
+    queries: { ...deps.queries, ask: auditedAsk(deps.queries.ask, by) },
     work: auditedWork(deps, by),
   };
 }
@@ -27,7 +27,7 @@ const auditedAsk =
   (ask: AskLeader, by: Actor): AskLeader =>
   async (name, of, request) => {
     const answer = await ask(name, of, request);
-    if (LEADER_QUESTIONS[name].shows(request as never) !== 'bodies') return answer;
+    if (LEADER_QUERIES[name].shows(request as never) !== 'bodies') return answer;
     const { rows = [] } = (answer ?? {}) as { readonly rows?: readonly { readonly source?: Asked }[] };
     const read = new Map<string, { readonly vhost: string; readonly object: string; messages: number }>();
     for (const { source = of } of rows) {

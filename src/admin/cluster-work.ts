@@ -37,8 +37,8 @@ const CLUSTER_WORK = {
   }),
   /** Starts or cancels the removal of a node's replicas, or removes an empty node from the cluster. */
   changeMember: work<{ readonly name: string; readonly standing: MemberStanding }>({
-    before: async ({ questions }, { name }) =>
-      (await questions.members()).find(one => one.name === name)?.isLeaving ? 'leaving' : 'staying',
+    before: async ({ queries }, { name }) =>
+      (await queries.members()).find(one => one.name === name)?.isLeaving ? 'leaving' : 'staying',
     event: ({ name: object, standing: after }, _, before) =>
       before === after ? undefined : { event: 'member.changed', object, before, after },
   }),

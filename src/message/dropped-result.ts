@@ -3,16 +3,16 @@ const DROPPED = 'the result is dropped: ';
 
 export const droppedResult = (why: string): string => DROPPED + why;
 
-export const tellsOfDroppedResult = (reason: string | undefined): boolean => reason?.startsWith(DROPPED) === true;
+export const reportsDroppedResult = (reason: string | undefined): boolean => reason?.startsWith(DROPPED) === true;
 
 /** A worker of 1.1.0 acknowledges a job with this prefix if its handler was aborted but returned normally. The job counts as done. */
 const INCOMPLETE = 'the job may be incomplete: ';
 
-export const tellsOfIncompleteJob = (reason: string | undefined): boolean => reason?.startsWith(INCOMPLETE) === true;
+export const reportsIncompleteJob = (reason: string | undefined): boolean => reason?.startsWith(INCOMPLETE) === true;
 
 /** Whether the reason given with an acknowledgement is only a remark on a job that is done, and not the report of a failure. */
 export const isReasonOfDone = (reason: string | undefined): boolean =>
-  tellsOfDroppedResult(reason) || tellsOfIncompleteJob(reason);
+  reportsDroppedResult(reason) || reportsIncompleteJob(reason);
 
 /** The part of a result that is listed with its job. Every node stores a result of this size, whatever its settings and its release. */
 export const LISTED_RESULT_BYTES = 64 * 1024;

@@ -25,7 +25,7 @@ export function nextRetryIdOf(messageId: string): string {
 }
 
 /** Whether the reason of a failure says that the worker has published a retry. */
-export const tellsOfRetry = (reason: string | undefined): boolean => reason?.startsWith('retried after ') === true;
+export const reportsRetry = (reason: string | undefined): boolean => reason?.startsWith('retried after ') === true;
 
 /** The reason with which a worker acknowledges a job that it has not run, because its framework has cancelled it. */
 export const REVOKED = 'the task was revoked';

@@ -38,7 +38,7 @@ export const TASK_EXPIRED = 'the task has expired';
 /** The beginning of the reason with which `warren_celery` rejects a task that has returned, if it cannot send the next steps. */
 const NEXT_STEP_NOT_SENT = /^(raised NextStepNotSent: )?the task itself has succeeded/;
 
-export const tellsOfUnsentStep = (reason: string): boolean => NEXT_STEP_NOT_SENT.test(reason);
+export const reportsUnsentStep = (reason: string): boolean => NEXT_STEP_NOT_SENT.test(reason);
 
 /** Removes headers from a Celery task. Other messages stay as they are. */
 export const withoutTaskHeaders = (properties: BasicProperties, names: readonly string[]): BasicProperties =>

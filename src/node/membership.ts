@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { ClusterPast } from '../admin/collect/cluster-past.ts';
-import { clusterQuestions } from '../admin/collect/cluster-questions.ts';
+import { clusterQueries } from '../admin/collect/cluster-queries.ts';
 import { StatusCollector } from '../admin/collect/cluster-status.ts';
 import { EndedLogins } from '../admin/collect/ended-logins.ts';
 import { FailingJobs } from '../admin/collect/failing-jobs.ts';
@@ -31,7 +31,7 @@ import type { NodeResources } from './resources.ts';
 /** This node as a member of its cluster, with the data for operators and other nodes. */
 export interface Membership {
   readonly cluster: ClusterNode;
-  readonly questions: ReturnType<typeof clusterQuestions>;
+  readonly queries: ReturnType<typeof clusterQueries>;
   readonly endedLogins: EndedLogins;
   readonly namedClients: NamedClients;
   readonly past: ClusterPast;
@@ -95,12 +95,12 @@ export function createMembership(
     monotonicMs: () => clock.monotonicMs(),
     nextTurn,
   });
-  const questions = clusterQuestions(cluster, { clients: service, clock, holders, nextTurn, status, work: deps.work });
-  const jobs = new FailingJobs(cluster, { questions, nextTurn });
-  const stalls = newStallWatch(cluster, jobs, { questions, management: deps.management, clock, logger, nextTurn });
+  const queries = clusterQueries(cluster, { clients: service, clock, holders, nextTurn, status, work: deps.work });
+  const jobs = new FailingJobs(cluster, { queries, nextTurn });
+  const stalls = newStallWatch(cluster, jobs, { queries, management: deps.management, clock, logger, nextTurn });
   return {
     cluster,
-    questions,
+    queries,
     stalls,
     endedLogins: new EndedLogins(cluster, clock),
     namedClients: new NamedClients(cluster, {

@@ -15,8 +15,8 @@ const HASHED = 'state.hash.mixWide(state.counters.ready);';
 /** Replicas compare their hashes often. */
 const WATCHFUL: BuildPatch = {
   file: 'queue/commands/limits.ts',
-  find: 'HASH_MARK_ENTRIES = 1_024',
-  replace: 'HASH_MARK_ENTRIES = 32',
+  find: 'HASH_SAMPLE_ENTRIES = 1_024',
+  replace: 'HASH_SAMPLE_ENTRIES = 32',
 };
 const KNOWS_NEXT: BuildPatch = {
   file: 'lib/versions.ts',

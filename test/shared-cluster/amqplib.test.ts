@@ -7,7 +7,7 @@ import type { AmqpLimits } from '../../src/protocols/amqp/limits.ts';
 import { REFUSALS_MAX } from '../../src/protocols/socket/client-connections.ts';
 import { MemoryBroker } from '../harness/broker/memory-broker.ts';
 import { listen } from '../harness/clients/client-port.ts';
-import { connectionRoom } from '../harness/clients/connection-room.ts';
+import { connectionRoom } from '../harness/clients/connection-slots.ts';
 
 /** A real client over a loopback socket, against the adapter with a broker in memory. */
 let broker: MemoryBroker;

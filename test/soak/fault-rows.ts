@@ -133,7 +133,7 @@ export const FAULTS: readonly Row[] = [
     name: 'full-disk',
     shows: 'the file system of one node is full, then those of all nodes; with `--standby`, that of a standby',
     needs: 'root',
-    paths: `src/storage/files/disk-room.ts src/storage/journal/journal-space.ts src/storage/journal
+    paths: `src/storage/files/disk-space.ts src/storage/journal/journal-space.ts src/storage/journal
       src/node/health/alarms.ts src/replication/replica/journal-cleaner.ts src/storage/checkpoints/level-store.ts`,
     short: [program('torn-batch'), program('full-disk')],
     full: [program('torn-batch'), program('full-disk'), program('full-disk --standby')],

@@ -23,7 +23,7 @@ export const LOAD: readonly Row[] = [
     name: 'records',
     shows:
       '10,000,000 jobs with states, results and a history on nodes with 512 MiB: no publisher waits, the memory stays level, and a killed node returns',
-    paths: `src/node/health/memory-alarm.ts src/cluster/node-session/record-room.ts src/queue/views/memory-view.ts
+    paths: `src/node/health/memory-alarm.ts src/cluster/node-session/record-capacity.ts src/queue/views/memory-view.ts
       src/queue/rules/remembering`,
     short: [program('records --jobs 10000')],
     full: [program('records')],
@@ -33,7 +33,7 @@ export const LOAD: readonly Row[] = [
     shows:
       'a node with 2 GiB keeps the 21,600,000 ids of a day at 250 jobs per second, and restarts with them; an id takes at most 32 bytes, and ten times as many make a job no slower',
     paths: `src/queue/state/id-window.ts src/queue/pages/id-page.ts src/queue/pages/id-table.ts
-      src/queue/rules/arriving src/cluster/node-session/record-room.ts src/cluster/node-session/id-room.ts`,
+      src/queue/rules/arriving src/cluster/node-session/record-capacity.ts src/cluster/node-session/id-capacity.ts`,
     short: [program('day-of-ids --ids 300000 --jobs 10000'), tests('serial', 'full-of-ids')],
     full: [program('day-of-ids'), tests('serial', 'full-of-ids')],
   },

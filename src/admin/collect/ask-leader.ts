@@ -2,10 +2,10 @@ import {
   type AnswerOf,
   type Asked,
   type AskLeader,
-  LEADER_QUESTIONS,
-  type LeaderQuestion,
+  LEADER_QUERIES,
+  type LeaderQuery,
   type RequestOf,
-} from '../../broker/operators/leader-questions.ts';
+} from '../../broker/operators/leader-queries.ts';
 import { placesOf, type QueueHome } from '../../broker/records/topology-records.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
@@ -13,18 +13,17 @@ import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { ANSWERS_OF_MOVED, ANSWERS_OF_PARTITIONS } from './ask-partitions.ts';
 
-/** `queue` is missing in questions about all queues of a shard. */
-export type Received<Name extends LeaderQuestion> = RequestOf<Name> &
-  Pick<Asked, 'isPart'> & { readonly queue: QueueId };
+/** `queue` is missing in queries about all queues of a shard. */
+export type Received<Name extends LeaderQuery> = RequestOf<Name> & Pick<Asked, 'isPart'> & { readonly queue: QueueId };
 
 /** A shard whose messages can be read: on its leader, or in the data directory of a stopped node. */
 export type ShardData = Pick<ShardLeaderRole, 'machine' | 'bodies' | 'isServing'>;
 
 /** Undefined if the leader cannot answer yet. */
-type Answered<Name extends LeaderQuestion> = AnswerOf<Name> | undefined;
+type Answered<Name extends LeaderQuery> = AnswerOf<Name> | undefined;
 
 export type LeaderAnswers = {
-  readonly [Name in LeaderQuestion]: (
+  readonly [Name in LeaderQuery]: (
     leader: ShardLeaderRole,
     request: Received<Name>,
   ) => Answered<Name> | Promise<Answered<Name>>;
@@ -43,15 +42,15 @@ const encode = (answer: unknown): unknown =>
   convertBlocks(answer, (block: Uint8Array) => Buffer.from(block).toString('base64'));
 const decode = (answer: unknown): unknown => convertBlocks(answer, (block: string) => Buffer.from(block, 'base64'));
 
-/** Lets this node answer the questions about the queues that it leads, and returns the function that asks the leader of any queue. */
+/** Lets this node answer the queries about the queues that it leads, and returns the function that asks the leader of any queue. */
 export function askLeader(node: ClusterNode, answers: LeaderAnswers): AskLeader {
   const { calls, replicas } = node;
-  for (const name of Object.keys(answers) as LeaderQuestion[]) {
+  for (const name of Object.keys(answers) as LeaderQuery[]) {
     const handle = async (request: Received<typeof name> & { readonly home: QueueHome }) => {
       const leader = node.leaderOf(request.home);
       return encode(leader && (await answers[name](leader, request as never)));
     };
-    calls.answer(name, handle, LEADER_QUESTIONS[name].since);
+    calls.answer(name, handle, LEADER_QUERIES[name].since);
   }
   const askOne: AskLeader = async (name, { id, home, isPart }, request) => {
     const sent = { ...request, queue: id as QueueId, home, ...(isPart && { isPart }) };

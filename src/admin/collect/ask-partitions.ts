@@ -1,4 +1,4 @@
-import type { AnswerOf, LeaderQuestion, RequestOf } from '../../broker/operators/leader-questions.ts';
+import type { AnswerOf, LeaderQuery, RequestOf } from '../../broker/operators/leader-queries.ts';
 import { joinedMessageGroups } from '../../broker/operators/long-message-groups.ts';
 import {
   partitionOfPosition,
@@ -10,20 +10,20 @@ import { markOfPartitions } from '../../broker/operators/queue-mark.ts';
 import type { FoundPage, QueuedPage, QueuePosition } from '../../broker/operators/queued-message.ts';
 
 /** Asks the leader of one partition. */
-type AskPartition<Name extends LeaderQuestion> = (
+type AskPartition<Name extends LeaderQuery> = (
   partition: number,
   request: RequestOf<Name>,
 ) => Promise<AnswerOf<Name> | undefined>;
 
 type WholeAnswers = {
-  readonly [Name in LeaderQuestion]?: (
+  readonly [Name in LeaderQuery]?: (
     count: number,
     request: RequestOf<Name>,
     ask: AskPartition<Name>,
   ) => Promise<AnswerOf<Name> | undefined>;
 };
 
-/** Combines the answers of the `count` partitions of a queue with `x-parts` (R34). Such a queue has no use for the other questions. */
+/** Combines the answers of the `count` partitions of a queue with `x-parts` (R34). Such a queue has no use for the other queries. */
 export const ANSWERS_OF_PARTITIONS: WholeAnswers = {
   messages: pageOfPartitions<'messages'>,
   'found-messages': pageOfPartitions<'found-messages'>,
@@ -49,7 +49,7 @@ export const ANSWERS_OF_PARTITIONS: WholeAnswers = {
 
 /**
  * Combines the answers of both partitions of a queue that has moved (R33). Positions ascend over them, and the new one knows the answers to all other
- * questions.
+ * queries.
  */
 export const ANSWERS_OF_MOVED: WholeAnswers = {
   messages: pageOfBoth<'messages'>,

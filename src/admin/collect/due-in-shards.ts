@@ -5,7 +5,7 @@ import { MOVE_REFUSALS, type MoveRefusal } from '../../cluster/membership/refusa
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import type { IdleConsumer, QueueExplanation } from '../../queue/views/explain.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import type { DueWork } from './due-work.ts';
 import { EXPLAINED_MAX } from './leader-answers.ts';
 
@@ -13,7 +13,7 @@ import { EXPLAINED_MAX } from './leader-answers.ts';
 const QUEUES_PER_TURN = 200;
 
 export interface DueInShardsDependencies {
-  readonly questions: Pick<ClusterQuestions, 'ask' | 'lists'>;
+  readonly queries: Pick<ClusterQueries, 'ask' | 'lists'>;
   readonly nextTurn: () => Promise<void>;
 }
 
@@ -136,7 +136,7 @@ async function dueDeliveries(
   queue: QueueId,
   whole: QueueRecord,
   node: ClusterNode,
-  { questions }: DueInShardsDependencies,
+  { queries }: DueInShardsDependencies,
 ): Promise<DueWork | WithoutCredit | undefined> {
   const { machine } = leader;
   const places = placesOf(whole);
@@ -153,7 +153,7 @@ async function dueDeliveries(
   const others = await Promise.all(
     places
       .filter(place => place.id !== queue || node.leaderOf(place.home) !== leader)
-      .map(place => questions.ask('explanation', { ...place, isPart: true }, {})),
+      .map(place => queries.ask('explanation', { ...place, isPart: true }, {})),
   );
   // New messages wait on purpose while consumers work on the earlier ones in another partition.
   if (isHeld) return others.every(other => other !== undefined && hasOnlyDelayed(other)) ? work : undefined;
@@ -165,11 +165,11 @@ async function dueDeliveries(
 /** A consumer without credit has room if its own node knows no reason to give none. */
 async function* withLostCredit(
   queues: readonly WithoutCredit[],
-  { questions }: DueInShardsDependencies,
+  { queries }: DueInShardsDependencies,
 ): AsyncGenerator<DueWork> {
   if (queues.length === 0) return;
   const waits = new Map<string, boolean>();
-  for (const [node, clients] of await questions.lists.clientsOf(queues.map(({ queue }) => queue))) {
+  for (const [node, clients] of await queries.lists.clientsOf(queues.map(({ queue }) => queue))) {
     for (const { incarnation, consumer, wait } of clients) {
       const key = `${node} ${incarnation} ${consumer}`;
       waits.set(key, waits.get(key) === true || wait !== undefined);

@@ -10,7 +10,7 @@ import { ownQueueOf } from '../../service-definitions/shovel/own-queue.ts';
 import { tasksIn } from '../../service-definitions/task.ts';
 import type { Management } from '../management.ts';
 import type { ShovelStatus } from '../parameters/shovel-administration.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { hasUnacked, waitsForRoom } from './due-in-shards.ts';
 import { type DueWork, STALLED_MS } from './due-work.ts';
 
@@ -21,7 +21,7 @@ const UNREPORTED = 'no node runs it';
 export interface DueServicesDependencies {
   /** Undefined while the node has no place in the cluster. */
   readonly management: () => Services | undefined;
-  readonly questions: Pick<ClusterQuestions, 'ask' | 'running'>;
+  readonly queries: Pick<ClusterQueries, 'ask' | 'running'>;
   readonly nextTurn: () => Promise<void>;
 }
 
@@ -71,7 +71,7 @@ export class DueServices {
     if (defined.length === 0) return;
     const nowMs = this.#node.members.wallMs();
     const rows = new Map<string, ScheduleRow>();
-    for (const row of await this.#deps.questions.running('schedules')) rows.set(keyOf(row), row);
+    for (const row of await this.#deps.queries.running('schedules')) rows.set(keyOf(row), row);
     for (const [i, parameter] of defined.entries()) {
       if (i % SCHEDULES_PER_TURN === 0) await this.#deps.nextTurn();
       const agreement = scheduleConsent.of(parameter, parameters);
@@ -156,9 +156,7 @@ export class DueServices {
   }
 
   async #hasMessagesFor(source: QueueRecord): Promise<boolean> {
-    const asked = placesOf(source).map(place =>
-      this.#deps.questions.ask('explanation', { ...place, isPart: true }, {}),
-    );
+    const asked = placesOf(source).map(place => this.#deps.queries.ask('explanation', { ...place, isPart: true }, {}));
     const partitions = await Promise.all(asked);
     // New messages of a moved queue may wait until consumers have finished the earlier ones.
     if (source.previous !== undefined && partitions.some(partition => partition && hasUnacked(partition))) return false;
@@ -179,7 +177,7 @@ export class DueServices {
   /** A task is due until it has ended. Its lowest rate is one message per second. */
   async *#tasks(): AsyncGenerator<DueWork> {
     const tasks = tasksIn(this.#node.replicas.metadata.machine.parameters).filter(({ end }) => end === undefined);
-    const rows = tasks.length === 0 ? [] : await this.#deps.questions.running('jobs');
+    const rows = tasks.length === 0 ? [] : await this.#deps.queries.running('jobs');
     for (const { vhost, id } of tasks) {
       const row = rows.find(one => one.id === id && one.vhost === vhost);
       // A search may find nothing for a long time, so its steps count, too.

@@ -6,7 +6,7 @@ import { Settlement } from '../../queue/commands/commands.ts';
 import type { RecentAttempts, RecentFailure } from '../../queue/state/recent-attempts.ts';
 import type { QueuedMessage } from '../../queue/views/browse.ts';
 import type { WaitingMessages } from '../../queue/views/explain.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { type DueWork, REPORTED_MAX, STALLED_MS } from './due-work.ts';
 import {
   FAIL_INSTEAD,
@@ -26,7 +26,7 @@ import {
 const QUEUES_PER_TURN = 20;
 
 export interface FailingJobsDependencies {
-  readonly questions: Pick<ClusterQuestions, 'ask'>;
+  readonly queries: Pick<ClusterQueries, 'ask'>;
   readonly nextTurn: () => Promise<void>;
 }
 
@@ -89,7 +89,7 @@ export class FailingJobs {
   }
 
   async #workOf({ leader: { machine }, id, whole, attempts }: LedQueue): Promise<DueWork | undefined> {
-    const asked = placesOf(whole).map(place => this.#deps.questions.ask('explanation', { ...place, isPart: true }, {}));
+    const asked = placesOf(whole).map(place => this.#deps.queries.ask('explanation', { ...place, isPart: true }, {}));
     const partitions = await Promise.all(asked);
     const series = this.#series.get(attempts) ?? { afterMs: 0, sinceMs: 0 };
     this.#series.set(attempts, series);

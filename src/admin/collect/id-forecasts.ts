@@ -1,14 +1,14 @@
 import { type IdForecast, idForecastText, idShortageAdvice } from '../../broker/operators/id-forecast.ts';
 import type { FoundProblem } from '../../broker/operators/problem.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { idBytesMax } from '../../cluster/node-session/id-room.ts';
+import { idBytesMax } from '../../cluster/node-session/id-capacity.ts';
 import { mergeByKey } from '../../lib/maps.ts';
 import { ID_WINDOW_MS_MAX } from '../../queue/commands/limits.ts';
 import type { KeptPast } from '../../queue/views/kept-past.ts';
 import { ENTRY_BYTES, highest, MARGIN } from './fitting-times.ts';
-import { isDefault, placeOf, placeText, type SettingPlace } from './forgetful-queues.ts';
+import { isDefault, placeOf, placeText, type SettingSource } from './forgetful-queues.ts';
 
-/** Predicts which queues will refuse new ids, and when, by the rule of `cluster/node-session/id-room.ts`. */
+/** Predicts which queues will refuse new ids, and when, by the rule of `cluster/node-session/id-capacity.ts`. */
 
 /** The times that a forecast can name: in steps of 5 %, from two seconds to more than a week. */
 const TIMES_MS = Array.from({ length: 260 }, (_, i) => 2_000 * 1.05 ** i);
@@ -73,7 +73,7 @@ export const worstForecasts = <One extends IdForecast>(found: readonly One[]): O
   ).sort((a, b) => urgencyOf(a) - urgencyOf(b) || b.neededBytes - a.neededBytes);
 
 export interface IdShortageReport extends IdForecast {
-  readonly place: SettingPlace;
+  readonly place: SettingSource;
 }
 
 /** Returns at most `max` queues on this node that refuse new ids, or will. */

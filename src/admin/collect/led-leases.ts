@@ -2,7 +2,7 @@ import { commandIn, type FoundProblem, messagesText, timeText } from '../../brok
 import type { AwaitedWorker } from '../../broker/session/listing/node-stop.ts';
 import { SILENT_MS } from '../../broker/session/listing/silence.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import type { LedLease } from '../rows/cluster-questions.ts';
+import type { LedLease } from '../rows/cluster-queries.ts';
 
 /** The leases in the queues and partitions that this node leads. No node has a connection for them (R41). */
 export function ledLeases(node: ClusterNode): LedLease[] {

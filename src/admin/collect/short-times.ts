@@ -1,12 +1,12 @@
 import { bytesOf, MEMORY_WORDS } from '../../broker/operators/node-memory.ts';
 import { durationText, type FoundProblem } from '../../broker/operators/problem.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { safeIdBytes } from '../../cluster/node-session/id-room.ts';
+import { safeIdBytes } from '../../cluster/node-session/id-capacity.ts';
 import { mergeByKey } from '../../lib/maps.ts';
 import { ID_WINDOW_IDS_MAX } from '../../queue/commands/limits.ts';
 import type { Kept } from '../../queue/views/kept-past.ts';
 import { fittingTimes, MARGIN } from './fitting-times.ts';
-import { isDefault, placeOf, placeText, type SettingPlace } from './forgetful-queues.ts';
+import { isDefault, placeOf, placeText, type SettingSource } from './forgetful-queues.ts';
 import { idForecastsOf, keptPastsOf } from './id-forecasts.ts';
 
 /** The keys in policies for the time and the number of each kind of entries. */
@@ -32,8 +32,8 @@ interface Shortfall {
 export interface ShortTime extends Shortfall {
   readonly vhost: string;
   readonly queue: string;
-  readonly time: SettingPlace;
-  readonly count?: SettingPlace | undefined;
+  readonly time: SettingSource;
+  readonly count?: SettingSource | undefined;
   /** Whether the node's records are well below their budget. */
   readonly hasRoom?: boolean;
 }

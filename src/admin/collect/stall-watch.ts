@@ -3,7 +3,7 @@ import { STALLED } from '../../broker/operators/problem.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { type DueInShardsDependencies, dueInShards } from './due-in-shards.ts';
 import { DueServices, type DueServicesDependencies } from './due-services.ts';
 import {
@@ -43,11 +43,11 @@ export function newStallWatch(
   jobs: FailingJobs,
   deps: DueInShardsDependencies &
     DueServicesDependencies &
-    Pick<StallWatchDependencies, 'clock' | 'logger'> & { readonly questions: Pick<ClusterQuestions, 'state'> },
+    Pick<StallWatchDependencies, 'clock' | 'logger'> & { readonly queries: Pick<ClusterQueries, 'state'> },
 ): StallWatch {
   const services = new DueServices(node, deps);
   const sources = [() => dueInShards(node, deps), () => jobs.list(), () => services.list()];
-  return new StallWatch({ ...deps, sources, state: () => deps.questions.state() });
+  return new StallWatch({ ...deps, sources, state: () => deps.queries.state() });
 }
 
 interface Watched {

@@ -3,7 +3,7 @@ import type { QueueNumbers } from '../../broker/operators/queue-statistics.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { tellsOfUnsentStep } from '../../message/restarted-tasks.ts';
+import { reportsUnsentStep } from '../../message/restarted-tasks.ts';
 import type { Messages } from '../messages/messages.ts';
 
 /** Jobs that failed for good, and were not sent back, moved or deleted since. */
@@ -103,7 +103,7 @@ export class FailedJobCounter {
           count: known.count + messages,
           unread: known.unread + Math.ceil(messages * unreadEach),
           ...most,
-          ...(tellsOfUnsentStep(reason) && { succeeded: (known.succeeded ?? 0) + messages }),
+          ...(reportsUnsentStep(reason) && { succeeded: (known.succeeded ?? 0) + messages }),
         });
       }
     }

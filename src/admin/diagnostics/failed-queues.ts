@@ -9,7 +9,7 @@ import { decodeProperties } from '../../message/properties.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
 import { lengthOf } from '../messages/job-counts.ts';
 import type { Messages } from '../messages/messages.ts';
-import type { QueueRow } from '../rows/cluster-questions.ts';
+import type { QueueRow } from '../rows/cluster-queries.ts';
 import { DeadLetterRoutes, type DeadLetterRoutesDependencies } from './dead-letter-routes.ts';
 import { FailedJobCounter, type FailedJobs, type FilledQueue } from './failed-jobs.ts';
 

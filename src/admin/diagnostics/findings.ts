@@ -6,7 +6,7 @@ import { type BindingRecord, destinationExchange, type QueueRecord } from '../..
 import { isCeleryDelayQueue } from '../../broker/topology/celery.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import type { Finding } from '../../http-api/topology.ts';
-import type { QueueRow } from '../rows/cluster-questions.ts';
+import type { QueueRow } from '../rows/cluster-queries.ts';
 
 /** The maximum number of findings in one answer. Further ones appear after these are corrected. */
 const FINDINGS_MAX = 200;

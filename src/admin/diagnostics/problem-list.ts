@@ -7,7 +7,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { waitingSchedules } from '../../service-definitions/schedule/progress.ts';
 import { moveIn } from '../../service-definitions/shovel/move.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
-import type { QueueRow } from '../rows/cluster-questions.ts';
+import type { QueueRow } from '../rows/cluster-queries.ts';
 import type { FailedJobs } from './failed-jobs.ts';
 import type { FailedQueues } from './failed-queues.ts';
 import { findingsIn } from './findings.ts';

@@ -2,7 +2,7 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { LengthLimit } from '../../queue/commands/queue-config.ts';
 import type { QueueCounts } from '../../queue/rules/managing/queue-counts.ts';
-import type { ClusterLists } from '../rows/cluster-questions.ts';
+import type { ClusterLists } from '../rows/cluster-queries.ts';
 
 /** `partly full`: only some partitions are full. `unknown`: a leader does not answer. */
 export type Shortage = 'full' | 'partly full' | 'unknown';

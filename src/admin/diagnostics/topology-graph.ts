@@ -9,7 +9,7 @@ import {
   type QueueRecord,
 } from '../../broker/records/topology-records.ts';
 import { queueKind } from '../../broker/session/listing/traffic.ts';
-import type { QueueRow } from '../rows/cluster-questions.ts';
+import type { QueueRow } from '../rows/cluster-queries.ts';
 import { alike, patternOf } from './alike.ts';
 
 /** The maximum number of nodes in a readable graph. Beyond it, similar exchanges and queues are drawn as one node. */

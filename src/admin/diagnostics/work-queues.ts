@@ -13,7 +13,7 @@ import { CachedAnswer } from '../lists/cached-answer.ts';
 import { bindingRowsOfQueue } from '../lists/topology-rows.ts';
 import { countJobs, lengthOf } from '../messages/job-counts.ts';
 import type { Messages } from '../messages/messages.ts';
-import type { QueueRow } from '../rows/cluster-questions.ts';
+import type { QueueRow } from '../rows/cluster-queries.ts';
 import { FailedJobCounter } from './failed-jobs.ts';
 import type { FailedQueues } from './failed-queues.ts';
 

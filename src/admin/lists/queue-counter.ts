@@ -2,14 +2,14 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
 /** A planned change of a leader takes some milliseconds, an election less than a second. */
 const PAUSES_MS = [50, 100, 200, 400];
 
 export interface CountingDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology'>;
-  readonly questions: Pick<ClusterQuestions, 'lists'>;
+  readonly queries: Pick<ClusterQueries, 'lists'>;
   readonly clock: Pick<Clock, 'after'>;
 }
 
@@ -27,14 +27,14 @@ export class QueueCounter {
    * vain, the rest of the list does not wait.
    */
   async count(queues: readonly QueueId[]): Promise<ReadonlyMap<QueueId, QueueStatistics>> {
-    const { gateway, questions, clock } = this.#deps;
-    const counts = new Map(await questions.lists.queueStatistics(queues));
+    const { gateway, queries, clock } = this.#deps;
+    const counts = new Map(await queries.lists.queueStatistics(queues));
     const missing = (): QueueId[] =>
       queues.filter(id => !counts.has(id) && gateway.topology.queueById(id) !== undefined);
     for (const pauseMs of this.#pausesMs) {
       if (missing().length === 0) return counts;
       await pause(clock, pauseMs);
-      for (const [id, numbers] of await questions.lists.queueStatistics(missing())) counts.set(id, numbers);
+      for (const [id, numbers] of await queries.lists.queueStatistics(missing())) counts.set(id, numbers);
     }
     if (missing().length > 0) this.#pausesMs = [];
     return counts;

@@ -1,6 +1,6 @@
 /**
  * Each busy AMQP worker keeps asking whether its lease has begun (R41), and the answer is almost always no. Only the queue's leader knows,
- * so the workers of a queue share one question to it for a moment.
+ * so the workers of a queue share one query to it for a moment.
  */
 
 import type { Result } from '../../broker/port/broker.ts';

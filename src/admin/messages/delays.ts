@@ -5,12 +5,12 @@ import { invalid } from '../../broker/port/broker-error.ts';
 import { described } from '../../broker/port/names.ts';
 import { type GroupId, groupId } from '../../lib/ids.ts';
 import { failed } from '../../lib/result.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { cancelDelayed, type DelayedCursor, type DelayedPage, type DelayedRow } from '../rows/delayed-messages.ts';
 
 export interface DelaysDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'home'>;
-  readonly questions: Pick<ClusterQuestions, 'delayed' | 'shards'>;
+  readonly queries: Pick<ClusterQueries, 'delayed' | 'shards'>;
   /** The operator whom the audit trail names for deletions. */
   readonly by?: Actor | undefined;
 }
@@ -46,7 +46,7 @@ export class Delays {
   /** Lists delayed messages of an exchange. Without `from`, returns the first page. */
   async list(vhost: string, exchange: string, from: DelayedCursor | undefined): Promise<Result<DelayedPage>> {
     const found = this.#exchange(vhost, exchange);
-    return found.ok ? { ok: true, value: await this.#deps.questions.delayed(found.value, from) } : found;
+    return found.ok ? { ok: true, value: await this.#deps.queries.delayed(found.value, from) } : found;
   }
 
   /** Cancels these delayed messages, or all. Messages that are no longer delayed are not counted. */
@@ -58,7 +58,7 @@ export class Delays {
     const found = this.#exchange(vhost, exchange);
     if (!found.ok) return found;
     const places = new Map<GroupId, number[] | 'all'>();
-    const shards = this.#deps.questions.shards();
+    const shards = this.#deps.queries.shards();
     if (ids === 'all') for (const shard of shards) places.set(shard, 'all');
     else {
       for (const id of ids) {

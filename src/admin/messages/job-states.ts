@@ -33,7 +33,7 @@ import { LISTED_RESULT_BYTES } from '../../message/dropped-result.ts';
 import { ResultMode } from '../../message/message-block.ts';
 import type { Command } from '../../queue/commands/command-table.ts';
 import { REMEMBERED_MAX } from '../../queue/commands/limits.ts';
-import { storedEnds, storedMarks } from '../../queue/commands/message-status.ts';
+import { storedCancellations, storedEnds } from '../../queue/commands/message-status.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { decodedResult, piecesOfResult } from './result-pieces.ts';
 import { STORED_BYTES_MAX, TRIES_MAX } from './stored-piece.ts';
@@ -51,7 +51,7 @@ const result = record({
 const PAGES = new Variants({
   ends: [1, { areAttempts: flag, ends: storedEnds }],
   results: [2, { results: list('u16', result, REMEMBERED_MAX) }],
-  marks: [3, { marks: storedMarks }],
+  marks: [3, { marks: storedCancellations }],
   /** The beginning of a result, and the size of its rest. The rest is incomplete if the result was deleted during the backup. */
   largeResult: [4, { result, restBytes: checked(number('u32'), bytes => bytes <= STORED_BYTES_MAX) }],
   resultPiece: [5, { piece: block() }],

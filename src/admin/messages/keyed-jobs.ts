@@ -5,7 +5,7 @@ import { jobStates } from './followed-retries.ts';
 import type { AskingDependencies } from './leader-answer.ts';
 import type { MessageStates, StatesGateway, StatesRequest } from './message-states.ts';
 
-/** Where a request names a job, a key stands for the last job with it. A queue answers a question about a key with the id of that job. */
+/** Where a request names a job, a key stands for the last job with it. A queue answers a query about a key with the id of that job. */
 
 type Dependencies = AskingDependencies & { readonly gateway: StatesGateway };
 

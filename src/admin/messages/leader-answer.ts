@@ -1,31 +1,31 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { AnswerOf, Asked, LeaderQuestion, RequestOf } from '../../broker/operators/leader-questions.ts';
+import type { AnswerOf, Asked, LeaderQuery, RequestOf } from '../../broker/operators/leader-queries.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import { failed } from '../../lib/result.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
 /** About three seconds, because a client waits for the answer. An election takes one, and longer on a busy machine. */
 const TRIES_MAX = 12;
 const PAUSE_MS = 250;
 
 export interface AskingDependencies {
-  readonly questions: Pick<ClusterQuestions, 'ask'>;
+  readonly queries: Pick<ClusterQueries, 'ask'>;
   readonly clock: Pick<Clock, 'after'>;
   /** With it, a queue that was lost with the memory of its node counts as deleted. */
   readonly gateway?: Pick<ClusterGateway, 'topology'>;
 }
 
-/** Repeats a question while no leader answers, because a new one is soon elected. */
-export async function leaderAnswer<Name extends LeaderQuestion>(
-  { questions, clock, gateway }: AskingDependencies,
+/** Repeats a query while no leader answers, because a new one is soon elected. */
+export async function leaderAnswer<Name extends LeaderQuery>(
+  { queries, clock, gateway }: AskingDependencies,
   name: Name,
   of: Asked,
   request: RequestOf<Name>,
   triesMax = TRIES_MAX,
 ): Promise<Result<AnswerOf<Name>>> {
   for (let tries = 1; ; tries++) {
-    const answer = await questions.ask(name, of, request);
+    const answer = await queries.ask(name, of, request);
     if (answer !== undefined) return { ok: true, value: answer };
     const { home, id, vhost = '', name: queue = '' } = of;
     if (home.kind === 'volatile' && id !== undefined && gateway?.topology.isRemoved(id))

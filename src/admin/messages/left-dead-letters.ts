@@ -5,7 +5,7 @@ import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { pause } from '../../lib/clock.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { failed, succeeded } from '../../lib/result.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { TRIES_MAX } from './stored-piece.ts';
 
@@ -17,7 +17,7 @@ const PAUSE_MS = 50;
 const IDLE_MAX = 100;
 
 export interface LeftDeadLettersDependencies extends AskingDependencies {
-  readonly questions: Pick<ClusterQuestions, 'ask' | 'homes'>;
+  readonly queries: Pick<ClusterQueries, 'ask' | 'homes'>;
   /** The operator whom the audit trail names for dropped dead letters. */
   readonly by?: Actor | undefined;
 }
@@ -36,7 +36,7 @@ export class LeftDeadLetters {
     max = LISTED_MAX,
   ): Promise<Result<{ readonly rows: readonly LeftDeadLetterRow[]; readonly isWhole: boolean }>> {
     const rows: LeftDeadLetterRow[] = [];
-    for (const home of this.#deps.questions.homes()) {
+    for (const home of this.#deps.queries.homes()) {
       for (let from: QueueId | undefined = queueId(0); from !== undefined;) {
         const page: Result<LeftDeadLetterPage> = await this.#page(home, from);
         if (!page.ok) return page;
@@ -60,7 +60,7 @@ export class LeftDeadLetters {
     const isWanted = (row: LeftDeadLetterRow): boolean =>
       row.vhost === vhost && (names === 'all' || names.includes(row.name));
     let failure: Result<never> | undefined;
-    for (const home of this.#deps.questions.homes()) {
+    for (const home of this.#deps.queries.homes()) {
       failure = await this.#dropIn(home, isWanted, dropped);
       if (failure !== undefined) break;
     }
@@ -78,7 +78,7 @@ export class LeftDeadLetters {
     isWanted: (row: LeftDeadLetterRow) => boolean,
     dropped: Map<QueueId, LeftDeadLetterRow>,
   ): Promise<Result<never> | undefined> {
-    const { questions, clock } = this.#deps;
+    const { queries, clock } = this.#deps;
     let [from, left, idle]: [QueueId | undefined, number, number] = [queueId(0), 0, 0];
     while (from !== undefined) {
       const page: Result<LeftDeadLetterPage> = await this.#page(home, from);
@@ -93,7 +93,7 @@ export class LeftDeadLetters {
         continue;
       }
       for (const row of rows) if (!dropped.has(row.queue)) dropped.set(row.queue, row);
-      await questions.ask('drop-left-letters', { home }, { queues: rows.map(({ queue }) => queue) });
+      await queries.ask('drop-left-letters', { home }, { queues: rows.map(({ queue }) => queue) });
       await pause(clock, PAUSE_MS);
     }
     return undefined;

@@ -4,7 +4,7 @@ import type { QueuePosition } from '../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
 import { inPages } from '../lists/pages.ts';
-import type { ClusterQuestions, QueueRow } from '../rows/cluster-questions.ts';
+import type { ClusterQueries, QueueRow } from '../rows/cluster-queries.ts';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -44,7 +44,7 @@ export interface SearchCourseDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
   /** See `FailedQueues`. */
   readonly failed: { all(): Promise<readonly Pick<QueueRecord, 'vhost' | 'name'>[]> };
-  readonly questions: Pick<ClusterQuestions, 'shards'>;
+  readonly queries: Pick<ClusterQueries, 'shards'>;
   readonly queueRows: (queues: readonly QueueRecord[]) => Promise<(queue: QueueRecord) => QueueRow>;
   readonly nextTurn: () => Promise<void>;
 }
@@ -124,13 +124,13 @@ const countIn = (stage: Stage, { arguments: table }: QueueRecord, counts: NonNul
 
 /** Returns the queues in ascending order of their ids. */
 function queuesOf(
-  { gateway: { topology }, questions }: SearchCourseDependencies,
+  { gateway: { topology }, queries }: SearchCourseDependencies,
   stage: Stage,
   vhost: string | undefined,
 ): QueueRecord[] {
   const inOrder = (queues: QueueRecord[]): QueueRecord[] => queues.sort((a, b) => a.id - b.id);
   if (stage !== 'delayed') return inOrder(topology.shownQueues(vhost));
-  const shards = questions.shards();
+  const shards = queries.shards();
   const exchanges = topology.exchanges(vhost).filter(({ vhost: of, name }) => topology.exchange(of, name)?.delays);
   return inOrder(exchanges.flatMap(record => shards.map(shard => delayQueue(record, shard))));
 }

@@ -30,7 +30,7 @@ import {
 } from '../../message/message-block.ts';
 import { withNotes } from '../../message/note-headers.ts';
 import { decodeProperties } from '../../message/properties.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
 import { JobStateStorer, readJobStates } from './job-states.ts';
@@ -55,7 +55,7 @@ const PIECE_BYTES = 512 * 1024;
 const ID_ROUNDS_MAX = 10;
 
 interface BackupReaderDependencies extends AskingDependencies {
-  readonly questions: Pick<ClusterQuestions, 'ask' | 'homes' | 'shards'>;
+  readonly queries: Pick<ClusterQueries, 'ask' | 'homes' | 'shards'>;
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
 }
 
@@ -116,14 +116,14 @@ export class BackupReader {
 
   /** Returns the queues of a place. An exchange that delays messages has one queue in each shard. */
   protected queuesOf({ vhost, queue: name, exchange: delaying }: BackupLocation): Result<readonly QueueRecord[]> {
-    const { gateway, questions } = this.#deps;
+    const { gateway, queries } = this.#deps;
     if (delaying === undefined) {
       const queue = gateway.topology.queue(vhost, name);
       return queue === undefined ? failed({ code: 'no-queue', vhost, name }) : { ok: true, value: [queue] };
     }
     const exchange = gateway.topology.exchange(vhost, delaying);
     if (exchange?.delays !== true) return failed({ code: 'no-exchange', vhost, name: delaying });
-    return { ok: true, value: questions.shards().map(group => delayQueue(exchange.record, group)) };
+    return { ok: true, value: queries.shards().map(group => delayQueue(exchange.record, group)) };
   }
 
   async *#readQueue(queue: QueueRecord): AsyncGenerator<Result<readonly StoredPiece[]>> {
@@ -243,7 +243,7 @@ const decoded = (text: string | undefined): Uint8Array | undefined =>
 
 /** Restores messages of a backup in their order. */
 class MessageStorer {
-  readonly #deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'questions' | 'by'>;
+  readonly #deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'queries' | 'by'>;
   readonly #deadLetters: DeadLetterStorer;
   readonly #queuesOf: (place: BackupLocation) => Result<readonly QueueRecord[]>;
   /** The pieces of a large message that is still incomplete. */
@@ -253,11 +253,11 @@ class MessageStorer {
   #single: SingleQueueRestore | undefined;
 
   constructor(
-    deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'questions' | 'by'>,
+    deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'queries' | 'by'>,
     queuesOf: (place: BackupLocation) => Result<readonly QueueRecord[]>,
   ) {
     this.#deps = deps;
-    this.#deadLetters = new DeadLetterStorer({ ...deps, shards: deps.questions.shards });
+    this.#deadLetters = new DeadLetterStorer({ ...deps, shards: deps.queries.shards });
     this.#queuesOf = queuesOf;
   }
 
@@ -379,9 +379,9 @@ interface StoredDeadLetters {
 
 /** Returns all waiting dead letters, for a backup. */
 async function* readDeadLetters(
-  deps: AskingDependencies & { readonly questions: Pick<ClusterQuestions, 'homes'> },
+  deps: AskingDependencies & { readonly queries: Pick<ClusterQueries, 'homes'> },
 ): AsyncGenerator<Result<StoredDeadLetters>> {
-  const { homes } = deps.questions;
+  const { homes } = deps.queries;
   for (const home of homes()) {
     let from: DeadLetterPosition | undefined = START;
     while (from !== undefined) {

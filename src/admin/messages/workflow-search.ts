@@ -35,7 +35,7 @@ const BLIND_MESSAGES = 20_000;
 const ROOTS_MAX = 100;
 /** The number of states that are read at the same time: one for each job and queue. */
 const READS_AT_ONCE = 200;
-/** The maximum number of periods in one question. */
+/** The maximum number of periods in one query. */
 const PERIODS_MAX = 1_000;
 /** The chord of a task with a larger message is not checked. */
 const CHORD_BYTES_MAX = 512 * 1024;

@@ -3,7 +3,7 @@ import type { NodeId } from '../../lib/ids.ts';
 import { type FederationLink, linkId } from '../../service-definitions/federation/links.ts';
 import { upstreamConsent } from '../../service-definitions/federation/upstream.ts';
 import { type FederationGateway, WantedLinks } from '../../service-definitions/federation/wanted-links.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
 /** A link as shown to operators, whichever node runs it. */
 export interface LinkStatus {
@@ -19,7 +19,7 @@ export interface LinkStatus {
 
 export interface FederationAdministrationDependencies {
   readonly gateway: FederationGateway;
-  readonly questions: Pick<ClusterQuestions, 'running'>;
+  readonly queries: Pick<ClusterQueries, 'running'>;
   readonly nodeName: (node: NodeId) => string;
 }
 
@@ -42,7 +42,7 @@ export class FederationLinks {
 
   async list(): Promise<readonly LinkStatus[]> {
     const rows = new Map<string, LinkRow & { readonly node: NodeId }>();
-    for (const row of await this.#deps.questions.running('federation')) {
+    for (const row of await this.#deps.queries.running('federation')) {
       const key = keyOf(row);
       // While a link moves to another node, both nodes may report it.
       if ((rows.get(key)?.sinceMs ?? 0) <= row.sinceMs) rows.set(key, row);

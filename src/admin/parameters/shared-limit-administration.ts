@@ -11,7 +11,7 @@ import {
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
 import type { NameInVhost } from '../../service-definitions/consent/consent.ts';
-import type { ClusterLists } from '../rows/cluster-questions.ts';
+import type { ClusterLists } from '../rows/cluster-queries.ts';
 import type { ParameterAdministration } from './parameter-administration.ts';
 
 export interface SharedLimitRow extends SharedLimitRecord {
@@ -20,7 +20,7 @@ export interface SharedLimitRow extends SharedLimitRecord {
 
 export interface SharedLimitDependencies {
   readonly gateway: Pick<ClusterGateway, 'parameters' | 'topology'>;
-  readonly questions: { readonly lists: Pick<ClusterLists, 'sharedLimitUses'> };
+  readonly queries: { readonly lists: Pick<ClusterLists, 'sharedLimitUses'> };
   readonly parameters: Pick<ParameterAdministration, 'put' | 'clear'>;
 }
 
@@ -33,9 +33,9 @@ export class SharedLimitAdministration {
   }
 
   async list(): Promise<SharedLimitRow[]> {
-    const { gateway, questions } = this.#deps;
+    const { gateway, queries } = this.#deps;
     const limits = sharedLimits(gateway.parameters);
-    const uses = limits.length === 0 ? [] : await questions.lists.sharedLimitUses();
+    const uses = limits.length === 0 ? [] : await queries.lists.sharedLimitUses();
     return limits.map(limit => {
       const queues = uses.filter(one => one.vhost === limit.vhost && one.limit === limit.name);
       return { ...limit, queues: queues.sort((a, b) => (a.queue < b.queue ? -1 : 1)) };

@@ -13,11 +13,11 @@ import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { definitionIn, ownQueuesIn, type RemoteQueues } from '../../service-definitions/shovel/own-queue.ts';
 import { type AskingDependencies, leaderAnswer } from '../messages/leader-answer.ts';
 import type { LeftDeadLetters } from '../messages/left-dead-letters.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
 export interface RemovalsDependencies extends AskingDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'version'>;
-  readonly questions: Pick<ClusterQuestions, 'ask' | 'shards'>;
+  readonly queries: Pick<ClusterQueries, 'ask' | 'shards'>;
   readonly count: (queues: readonly QueueId[]) => Promise<ReadonlyMap<QueueId, QueueStatistics>>;
   readonly remoteQueues: Pick<RemoteQueues, 'count'>;
   readonly leftDeadLetters: Pick<LeftDeadLetters, 'count'>;
@@ -73,7 +73,7 @@ export class Removals {
 
   /** Counts the messages of the queues, their waiting dead letters, and the messages that exchanges delay. */
   async ofContainer(container: Container): Promise<Result<ContentsDryRun>> {
-    const { gateway, questions } = this.#deps;
+    const { gateway, queries } = this.#deps;
     const { topology } = gateway;
     const { vhost } = container;
     const { queues, exchanges } = this.#contentsOf(container);
@@ -82,7 +82,7 @@ export class Removals {
     let messages = sum(counted.value.map(one => one.ready + one.resting + one.unacked + one.deadLetters));
     for (const record of exchanges) {
       if (!topology.exchange(vhost, record.name)?.delays) continue;
-      for (const shard of questions.shards()) {
+      for (const shard of queries.shards()) {
         const mark = await leaderAnswer(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
         if (!mark.ok) return mark;
         messages += mark.value.ready + mark.value.delayed + (mark.value.deadLetters ?? 0);

@@ -17,7 +17,7 @@ import {
   taskOf,
   tasksIn,
 } from '../../service-definitions/task.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
 /** A task as shown to operators, whichever node works on it. */
 export interface TaskStatus extends TaskKey {
@@ -34,7 +34,7 @@ export interface TaskStatus extends TaskKey {
 
 export interface TaskAdministrationDependencies {
   readonly gateway: Pick<ClusterGateway, 'self' | 'parameters' | 'changeParameter'>;
-  readonly questions: Pick<ClusterQuestions, 'running'>;
+  readonly queries: Pick<ClusterQueries, 'running'>;
   /** Called when there is a new task or a change, so this node does not wait until its next check. */
   readonly ordered: () => void;
   readonly nodeName: (node: NodeId) => string;
@@ -106,9 +106,9 @@ export class TaskAdministration {
 
   /** Returns the tasks of one vhost or of all, the newest first. */
   async list(vhost?: string): Promise<readonly TaskStatus[]> {
-    const { questions, clock } = this.#deps;
+    const { queries, clock } = this.#deps;
     // Must come before reading the tasks: one that ends in the meantime is then shown as ended, not as waiting for a node.
-    const rows = this.unfinished().length > 0 ? await questions.running('jobs') : [];
+    const rows = this.unfinished().length > 0 ? await queries.running('jobs') : [];
     const oldestMs = clock.wallMs() - REMEMBERED_MS;
     const tasks = this.#tasks().filter(
       task =>

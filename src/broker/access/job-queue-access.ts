@@ -22,17 +22,17 @@ import type { Route, Router } from '../routing/router.ts';
 import { isDelayQueue } from '../topology/delay-queues.ts';
 import {
   allJobQueues,
-  type DeadLetterWay,
+  type DeadLetterRoute,
   jobQueueOf,
   jobQueuesAt,
   jobQueuesBehind,
+  type RoutesGateway,
   type Sender,
-  type WaysGateway,
   type WritableJobQueues,
-} from './job-queue-ways.ts';
+} from './job-queue-routes.ts';
 import type { UnpermittedPublishers } from './unpermitted-publishers.ts';
 
-export interface JobAccessGateway extends WaysGateway {
+export interface JobAccessGateway extends RoutesGateway {
   readonly router: Router;
   readonly version: number;
   readonly unpermittedPublishers: UnpermittedPublishers;
@@ -141,7 +141,7 @@ export class JobQueueAccess {
   }
 
   /** Checks a dead-letter target that the user sets. */
-  deadLetterWay(way: DeadLetterWay | undefined): BrokerError | undefined {
+  deadLetterRoute(way: DeadLetterRoute | undefined): BrokerError | undefined {
     return this.#check(jobQueuesBehind(this.#gateway, this.#sender, way));
   }
 

@@ -168,7 +168,7 @@ export class SessionAccess {
     if (forbidden !== undefined || deadLetter !== DEFAULT_EXCHANGE) return forbidden;
     // A policy may add the routing key.
     const effective = this.#settings.policies.argumentsOf({ ...request, vhost: this.#scope.vhost, name });
-    return this.jobQueues.deadLetterWay({ exchange: deadLetter, routingKey: textOf(effective.get(DEAD_LETTER_KEY)) });
+    return this.jobQueues.deadLetterRoute({ exchange: deadLetter, routingKey: textOf(effective.get(DEAD_LETTER_KEY)) });
   }
 
   /** Deleting needs configure; consuming, getting and purging need read. The history of a queue has the permissions of the queue. */

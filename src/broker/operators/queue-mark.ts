@@ -13,7 +13,7 @@ export interface QueueMark {
   readonly onHold?: number;
   /** The number of unacknowledged messages. */
   readonly unacked: number;
-  /** The number of done jobs in the queue's history, if the question has asked for it. */
+  /** The number of done jobs in the queue's history, if the query has asked for it. */
   readonly done?: number | undefined;
   /** The number of dead letters that wait for their target; in a delayed exchange, that of due messages. Missing if there are none. */
   readonly deadLetters?: number;

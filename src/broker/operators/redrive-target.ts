@@ -1,7 +1,7 @@
 import { textsOf } from '../../message/field-table.ts';
 import { type FirstLife, firstLifeOf } from '../../message/first-life.ts';
 import type { BasicProperties } from '../../message/properties.ts';
-import { isWritable, jobQueuesAt, type WritableJobQueues } from '../access/job-queue-ways.ts';
+import { isWritable, jobQueuesAt, type WritableJobQueues } from '../access/job-queue-routes.ts';
 import type { ClusterGateway } from '../gateway/gateway.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { isPermanent } from './permanent-queues.ts';

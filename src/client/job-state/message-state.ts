@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { JobAction, type JobResult, type JobState } from '../../gen/warren/v1/broker_pb.ts';
 import { printable } from '../../lib/printable.ts';
-import { tellsOfDroppedResult } from '../../message/dropped-result.ts';
+import { reportsDroppedResult } from '../../message/dropped-result.ts';
 import { successorIn } from '../../message/job-key.ts';
 import { type Link, pathOf } from '../link/link.ts';
 import { WarrenError } from '../values/errors.ts';
@@ -165,7 +165,7 @@ export async function messageResult(
   const successor = answer.state === 'replaced' ? successorIn(answer.reason) : undefined;
   if (successor !== undefined) return messageResult(questions, queue, successor, signal);
   const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
-  if (state === 'done' && result === undefined && tellsOfDroppedResult(reason))
+  if (state === 'done' && result === undefined && reportsDroppedResult(reason))
     throw new WarrenError('NO_RESULT', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`);
   if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsedResult(result);
   const cause = state === 'done' ? 'its result is no longer known' : reason;

@@ -39,7 +39,7 @@ import { MetadataMachine } from '../metadata/metadata-machine.ts';
 import type { MetadataEffects } from '../metadata/metadata-replies.ts';
 import { addLiveBodies, ReplicatedShard, type ReplicatedShardDependencies } from '../shard/replicated-shard.ts';
 import { StateComparison } from '../shard/state-comparison.ts';
-import { decodeCut, encodeCut, HistoryRoom, type HistoryRoomOptions } from './history-room.ts';
+import { decodeCut, encodeCut, HistoryCapacity, type HistoryCapacityOptions } from './history-capacity.ts';
 import { lacksMessages } from './missing-messages.ts';
 
 export interface ReplicasOptions {
@@ -47,7 +47,7 @@ export interface ReplicasOptions {
   readonly formation: Formation;
   readonly replica: ReplicaOptions;
   readonly metadata: Omit<MetadataGroupOptions, 'formation'>;
-  readonly cleaning: CleaningOptions & SweepOptions & HistoryRoomOptions;
+  readonly cleaning: CleaningOptions & SweepOptions & HistoryCapacityOptions;
   readonly refillBytesPerSecond: number;
   readonly bodyCacheBytesMax: number;
   readonly bundles: BundleSizes;
@@ -87,7 +87,7 @@ export class Replicas {
   readonly #opening = new Set<GroupId>();
   readonly #cleaner: JournalCleaner;
   readonly #sweep: StragglerSweep;
-  readonly #historyRoom: HistoryRoom;
+  readonly #historyRoom: HistoryCapacity;
   /** Shards that are not opened, with the reason: this node has lost data of them that no other replica has. */
   readonly #lost = new Map<GroupId, string>();
   /** Replicas that were given up since this node started: `store.recovered` still describes their deleted data. */
@@ -105,7 +105,7 @@ export class Replicas {
     const cleaning = { store, pause, monotonicMs, logger, group: (id: GroupId) => this.#replica(id) };
     this.#cleaner = new JournalCleaner(options.cleaning, cleaning);
     this.#sweep = new StragglerSweep(options.cleaning, cleaning);
-    this.#historyRoom = new HistoryRoom(options.cleaning, {
+    this.#historyRoom = new HistoryCapacity(options.cleaning, {
       shards: () => this.#shards.values(),
       cut: (group, through) => this.#cutHistories(group, through),
       pendingBytes: () => this.#sweep.pendingBytes,

@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { DeadLetterEnd } from '../../queue/commands/commands.ts';
-import { ASIDE_DEAD_LETTERS_MAX, ASIDE_WAYS } from '../../queue/commands/limits.ts';
+import { ASIDE_CAUSES, ASIDE_DEAD_LETTERS_MAX } from '../../queue/commands/limits.ts';
 import { DeadLetterArgument, type QueueConfig } from '../../queue/commands/queue-config.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { DeadLetterBox } from '../../queue/state/dead-letters.ts';
@@ -67,7 +67,7 @@ export interface DeadLetterSenderDependencies extends DeadLetterEndsDependencies
   /** Undefined while this node has no incarnation. */
   readonly router: () => Pick<DeadLetterRouter, 'send' | 'postpone' | 'over'> | undefined;
   /** Asks the shard to set these dead letters aside; returns false if that cannot be proposed now. */
-  readonly setAside: (queue: QueueId, way: number, numbers: readonly number[]) => boolean;
+  readonly setAside: (queue: QueueId, cause: number, numbers: readonly number[]) => boolean;
   readonly settings: Pick<SettingsSource, 'version' | 'ofDeleted'>;
   readonly monotonicMs: () => number;
   /** Called when the reason changes why a queue's dead letters cannot be delivered. Undefined: they can be delivered again. */
@@ -317,16 +317,16 @@ export class DeadLetterSender {
   #setAside({ queue, config, aside }: DeadLetterBox, { failed }: Progress): void {
     const { machine, setAside } = this.#deps;
     if (machine.version < VERSIONS.lettersAside || config.delays === true) return;
-    const ways = new Map<number, Probe[]>();
+    const causes = new Map<number, Probe[]>();
     for (const [refusal, probe] of failed) {
       if (refusal === undefined) continue;
-      ways.getOrInsertComputed(wayOf(refusal), () => []).push(probe);
+      causes.getOrInsertComputed(causeOf(refusal), () => []).push(probe);
     }
     let left = Math.min(ASIDE_DEAD_LETTERS_MAX - aside.size, STEP_MAX);
-    for (const [way, probes] of ways) {
+    for (const [cause, probes] of causes) {
       const numbers = probes.flatMap(probe => [...probe.numbers]).slice(0, Math.max(0, left));
       numbers.sort((a, b) => a - b);
-      if (numbers.length === 0 || !setAside(queue, way, numbers)) return;
+      if (numbers.length === 0 || !setAside(queue, cause, numbers)) return;
       left -= numbers.length;
       for (const probe of probes) for (const number of numbers) probe.numbers.delete(number);
     }
@@ -476,9 +476,9 @@ export class DeadLetterSender {
   }
 }
 
-/** Dead letters of one way that are tried at a time while all fail: different ones each time, because a way may stand for several refusals. */
+/** Dead letters of one cause that are tried at a time while all fail: different ones each time, because one number may stand for several refusals. */
 const TRIED_MAX = 4;
-/** Dead letters of one way that are tried at a time after one of them was delivered. */
+/** Dead letters of one cause that are tried at a time after one of them was delivered. */
 const FLOWING_MAX = 1_000;
 
 /** A queue that accepts nothing, or a routing key without a queue. Undefined: a refusal that all dead letters share. */
@@ -487,8 +487,8 @@ type Refusal = QueueId | string | undefined;
 const NO_EXCHANGE: Refusal = '';
 
 /** The number under which `AsideDeadLetters` stores dead letters with this refusal. */
-const wayOf = (refusal: QueueId | string): number =>
-  (typeof refusal === 'string' ? hashOf(refusal) : refusal) % ASIDE_WAYS;
+const causeOf = (refusal: QueueId | string): number =>
+  (typeof refusal === 'string' ? hashOf(refusal) : refusal) % ASIDE_CAUSES;
 
 /** Dead letters that are tried again together. */
 interface Probe {
@@ -502,21 +502,21 @@ interface AsideProbe extends Probe {
   passed: number;
 }
 
-/** Finds out when dead letters that were set aside can be delivered: a few of each way are tried, and the others follow. */
+/** Finds out when dead letters that were set aside can be delivered: a few of each cause are tried, and the others follow. */
 class AsideProbes {
   readonly #probes = new Map<number, AsideProbe>();
 
   /** Yields the dead letters whose turn it is. The next turn is after `pauseMs`, or as soon as one of them was delivered. */
   *due({ aside }: DeadLetterBox, nowMs: number, pauseMs: number): Generator<Probe> {
-    for (const way of aside.ways) {
+    for (const cause of aside.causes) {
       const create = () => ({ numbers: new Set<number>(), retryMs: Number.NEGATIVE_INFINITY, passed: 0 });
-      const probe = this.#probes.getOrInsertComputed(way, create);
+      const probe = this.#probes.getOrInsertComputed(cause, create);
       if (nowMs < probe.retryMs || probe.numbers.size > 0) continue;
       const max = probe.retryMs === 0 ? FLOWING_MAX : TRIED_MAX;
       probe.retryMs = nowMs + pauseMs;
-      if (aside.from(probe.passed + 1, way) === undefined) probe.passed = 0;
+      if (aside.from(probe.passed + 1, cause) === undefined) probe.passed = 0;
       while (probe.numbers.size < max) {
-        const deadLetter = aside.from(probe.passed + 1, way);
+        const deadLetter = aside.from(probe.passed + 1, cause);
         if (deadLetter === undefined) break;
         probe.passed = deadLetter.number;
         probe.numbers.add(deadLetter.number);

@@ -122,8 +122,8 @@ export class ShardLeaderRole implements ShardLeaderPort {
       report: (queue, how, numbers) =>
         this.#propose(out => writeCommand(out, { kind: 'letters-done', queue, how, numbers })),
       settings: deps.settings,
-      setAside: (queue, way, numbers) =>
-        this.#propose(out => writeCommand(out, { kind: 'letters-aside', queue, way, numbers })),
+      setAside: (queue, cause, numbers) =>
+        this.#propose(out => writeCommand(out, { kind: 'letters-aside', queue, cause, numbers })),
       after,
     });
     this.#settings = new SettingsUpdates({
@@ -432,7 +432,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
 
   /** Makes the replicas compare their hashes (R22). */
   #compareHashes(): void {
-    const mark = this.#deps.machine.latestMark;
+    const mark = this.#deps.machine.latestHashSample;
     if (mark === undefined || mark.index <= this.#lastMark) return;
     if (this.#propose(out => writeCommand(out, { kind: 'check', index: mark.index, hash: mark.hash })))
       this.#lastMark = mark.index;

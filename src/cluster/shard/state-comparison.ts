@@ -1,7 +1,7 @@
 import type { GroupId, LogIndex, NodeId } from '../../lib/ids.ts';
 import { decoded, encoded, flag, number, record } from '../../lib/layout.ts';
 import type { Divergence } from '../../queue/commands/effects.ts';
-import type { HashMark } from '../../queue/pages/running-hash.ts';
+import type { HashSample } from '../../queue/pages/running-hash.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 
@@ -32,7 +32,7 @@ export interface ComparedReplica {
       'id' | 'role' | 'leader' | 'damaged' | 'contradictedAt' | 'membership' | 'transferLeadership'
     >;
   };
-  readonly machine: { markOf(index: LogIndex): HashMark | undefined };
+  readonly machine: { hashSampleOf(index: LogIndex): HashSample | undefined };
 }
 
 export interface StateComparisonDependencies {
@@ -78,7 +78,7 @@ export class StateComparison {
   received(from: NodeId, group: GroupId, payload: Uint8Array): void {
     const { index, hash, isQuestion } = decoded(hashFrame, payload);
     const replica = this.#deps.replica(group);
-    const own = replica?.machine.markOf(index);
+    const own = replica?.machine.hashSampleOf(index);
     // A replica that is being filled has no vote, and therefore must not help to outvote another one.
     if (own === undefined || replica?.driver.raft.damaged) return;
     if (isQuestion) this.#send(from, group, own, false);
@@ -95,7 +95,7 @@ export class StateComparison {
 
   #ask(group: GroupId, comparison: Comparison): void {
     const replica = this.#deps.replica(group);
-    const own = replica?.machine.markOf(comparison.index);
+    const own = replica?.machine.hashSampleOf(comparison.index);
     if (replica === undefined || own === undefined) {
       // The entry is too old; the leader's next check starts a new comparison.
       this.#comparisons.delete(group);
@@ -127,7 +127,7 @@ export class StateComparison {
     this.#deps.undecided(group, index, voters);
   }
 
-  #send(to: NodeId, group: GroupId, { index, hash }: HashMark, isQuestion: boolean): void {
+  #send(to: NodeId, group: GroupId, { index, hash }: HashSample, isQuestion: boolean): void {
     this.#deps.send(to, FrameKind.stateHash, group, encoded(hashFrame, { index, hash, isQuestion }));
   }
 }

@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import type { ConnectionSlots } from '../../lib/connection-slots.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { listenEverywhere } from '../../replication/transport/listen-everywhere.ts';
 import type { TlsAcceptor } from '../tls/acceptor.ts';
@@ -21,7 +21,7 @@ export interface ClientListenerDeps {
   readonly tls: TlsAcceptor | undefined;
   /** Undefined if there are no load balancers. */
   readonly balancers?: ProxyAcceptor | undefined;
-  readonly room: ConnectionRoom;
+  readonly room: ConnectionSlots;
   readonly logger: Logger;
 }
 

@@ -11,7 +11,7 @@ import type { CertificateLogin } from '../../broker/port/identity.ts';
 import type { BrokerFacade } from '../../broker/service/broker-facade.ts';
 import { LoginAttempts, type LoginCounts } from '../../broker/service/login-attempts.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { ConnectionRoom } from '../../lib/connection-room.ts';
+import { ConnectionSlots } from '../../lib/connection-slots.ts';
 import { INSTALLATION } from '../../lib/installation.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { decodeProperties, encodeProperties } from '../../message/properties.ts';
@@ -88,7 +88,7 @@ interface Listener {
 export class Listeners {
   readonly #config: Config;
   readonly #deps: ListenerDeps;
-  readonly room: ConnectionRoom;
+  readonly room: ConnectionSlots;
   readonly #grpcServer: GrpcServer;
   readonly #httpServer: HttpServer;
   /** Listeners for operators and probes. They are open during the start, and until the node has stopped. */
@@ -126,7 +126,7 @@ export class Listeners {
     const { channelMax, frameBytesMax, initialFrameBytesMax, heartbeatSeconds, tls } = config;
     const plan = planConnections(config.connectionsMax, config.peers.length, openFiles());
     if (plan.isReduced) logger.warn({ connectionsMax: plan.connectionsMax }, plan.advice);
-    const room = new ConnectionRoom(plan, { clock, logger });
+    const room = new ConnectionSlots(plan, { clock, logger });
     this.room = room;
     const { userFrom } = tls;
     const certificateLogin = (socket: Socket): CertificateLogin =>

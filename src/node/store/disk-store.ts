@@ -8,7 +8,7 @@ import { openLevel } from '../../storage/checkpoints/level-directory.ts';
 import { takeLock, type Unlock } from '../../storage/checkpoints/level-lock.ts';
 import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
 import { DataDirectory, lockOf } from '../../storage/files/data-directory.ts';
-import { DiskRoom } from '../../storage/files/disk-room.ts';
+import { DiskSpace } from '../../storage/files/disk-space.ts';
 import { isReadError } from '../../storage/files/read-bytes.ts';
 import { type OpenedJournal, openDiskJournal } from '../../storage/journal/disk-journal.ts';
 import type { Location } from '../../storage/journal/group-log.ts';
@@ -60,7 +60,7 @@ interface DiskStoreParts {
   readonly journal: JournalDriver;
   readonly level: LevelStore;
   readonly unlock: Unlock;
-  readonly room: DiskRoom;
+  readonly room: DiskSpace;
   readonly groups: readonly RecoveredGroup[];
   readonly lost: readonly Location[];
   readonly isOffline: boolean;
@@ -90,15 +90,15 @@ export class DiskStore extends GroupStore {
   static async open(options: DiskStoreOptions, { clock, logger, failed }: DiskStoreDependencies): Promise<OpenedStore> {
     const { freeBytesMin, isOffline = false, mendsTables = false } = options;
     let directory: DataDirectory;
-    let room: DiskRoom;
+    let room: DiskSpace;
     let unlock: Unlock | undefined;
     try {
       directory = DataDirectory.open(options.directory, options.id);
       const lock = await takeLock(lockOf(directory.path)).catch((error: Error) => error);
-      // `DiskRoom` may delete the reserve: a running node must keep it, but on a full disk the lock needs its room.
+      // `DiskSpace` may delete the reserve: a running node must keep it, but on a full disk the lock needs its room.
       if (typeof lock === 'function') unlock = lock;
       else if (isInUse(lock)) return levelRefusal(options.directory, lock);
-      room = new DiskRoom({ directory: directory.path, freeBytesMin, checkMs: ROOM_CHECK_MS }, clock);
+      room = new DiskSpace({ directory: directory.path, freeBytesMin, checkMs: ROOM_CHECK_MS }, clock);
     } catch (error) {
       await unlock?.();
       return { ok: false, error: unusableDirectory(options.directory, error as Error) };

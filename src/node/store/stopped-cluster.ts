@@ -3,7 +3,7 @@ import { backupAnswers } from '../../admin/collect/leader-answers.ts';
 import { MessageReader } from '../../admin/collect/message-reader.ts';
 import { exportDefinitions } from '../../admin/definitions/export.ts';
 import { BackupReader } from '../../admin/messages/stored-messages.ts';
-import type { AskLeader } from '../../broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../broker/operators/leader-queries.ts';
 import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
 import { inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
@@ -19,7 +19,7 @@ import { workOnDisk } from './recover.ts';
 
 /**
  * The cluster as the data directory of a stopped node has it, for a backup. The machines are those that a promotion or a recovery would
- * continue with, but they exist only in memory, and get no further entry. They answer the questions of a backup in place of the leaders.
+ * continue with, but they exist only in memory, and get no further entry. They answer the queries of a backup in place of the leaders.
  */
 
 /** The backup reports damage itself. */
@@ -78,12 +78,12 @@ export class StoppedCluster {
     const all = { ...answers, 'job-states': jobStates };
     const askOne = async (name: keyof typeof all, { id, home, isPart }: Parameters<AskLeader>[1], request: object) =>
       all[name](this.#shardOf(home), { ...request, queue: id, isPart } as never);
-    const questions = {
+    const queries = {
       ask: askAllPlaces(topology, askOne as AskLeader),
       shards: () => [...shards.keys()],
       homes: () => [...shards.keys()].map(group => ({ kind: 'shard', group }) as const),
     };
-    this.stored = new BackupReader({ questions, gateway: metadata, clock });
+    this.stored = new BackupReader({ queries, gateway: metadata, clock });
   }
 
   get clusterId(): string {

@@ -5,7 +5,7 @@ import { readAuthorization } from '../../broker/port/authorization.ts';
 import { CERTIFIED, type CertificateLogin, type Identity, NO_IDENTITY } from '../../broker/port/identity.ts';
 import type { Method } from '../../http-api/paths.ts';
 import { attempt } from '../../lib/attempt.ts';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import type { ConnectionSlots } from '../../lib/connection-slots.ts';
 import { succeeded } from '../../lib/result.ts';
 import { HttpConnections } from '../socket/http-connections.ts';
 import { clientAddress } from '../socket/local-clients.ts';
@@ -61,7 +61,7 @@ interface HttpServerDeps extends ApiDependencies {
   /** Returns the user in the certificate of a socket. Undefined if clients cannot show one. */
   readonly certificateLogin?: (socket: Socket) => CertificateLogin;
   /** Requests that wait take places among the clients of all protocols. */
-  readonly room: ConnectionRoom;
+  readonly room: ConnectionSlots;
   /** A path below which everything answers, too. Empty for none. */
   readonly pathPrefix: string;
   /** The program `rabbitmqadmin`, which scripts download from RabbitMQ's nodes. */

@@ -1,7 +1,7 @@
 import { connectionId } from '../../admin/lists/connection-id.ts';
 import type { Slices } from '../../admin/lists/loop-share.ts';
 import type { Management } from '../../admin/management.ts';
-import type { LedQueue } from '../../admin/rows/cluster-questions.ts';
+import type { LedQueue } from '../../admin/rows/cluster-queries.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../admin/rows/queue-numbers.ts';
 import type { ChannelRow, ConnectionRow } from '../../broker/session/listing/client-listing.ts';
 import type { StreamLag } from '../../broker/session/listing/stream-watch.ts';

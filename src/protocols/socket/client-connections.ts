@@ -4,7 +4,7 @@ import { type ConnectionLink, linkOf } from '../../broker/port/connection-link.t
 import type { CertificateLogin } from '../../broker/port/identity.ts';
 import { FullBroker } from '../../broker/service/full-broker.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import type { ConnectionSlots } from '../../lib/connection-slots.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { ClientStream } from './client-socket.ts';
 import type { UploadBudget } from './upload-budget.ts';
@@ -22,7 +22,7 @@ export interface Peer {
 }
 
 export interface ClientConnectionsDeps {
-  readonly room: ConnectionRoom;
+  readonly room: ConnectionSlots;
   readonly logger: Logger;
   /** The login that a client's certificate proves. Absent if clients cannot send certificates. */
   readonly certificateLogin?: ((socket: Socket) => CertificateLogin) | undefined;
@@ -36,7 +36,7 @@ export interface ServerDeps extends ClientConnectionsDeps {
   readonly uploads?: UploadBudget | undefined;
 }
 
-/** Returns the dependencies of a connection beyond the maximum. It logs nothing, because `ConnectionRoom` has one line for all of them. */
+/** Returns the dependencies of a connection beyond the maximum. It logs nothing, because `ConnectionSlots` has one line for all of them. */
 export const withoutRoom = <Deps extends Pick<ServerDeps, 'broker' | 'logger'>>(deps: Deps, refusal: string): Deps => ({
   ...deps,
   broker: new FullBroker(deps.broker.serverInfo, refusal),

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import type { ConnectionSlots } from '../../lib/connection-slots.ts';
 
 /** A connection that sends more than this while it waits for its turn is closed. */
 const QUEUED_BYTES_MAX = 16 * 1024;
@@ -11,7 +11,7 @@ const QUEUED_BYTES_MAX = 16 * 1024;
  */
 export class HttpConnections {
   readonly #max: number;
-  readonly #room: ConnectionRoom | undefined;
+  readonly #room: ConnectionSlots | undefined;
   readonly #busy = new Set<Socket>();
   /** Idle connections that have had a request. The one that was idle longest comes first. */
   readonly #idle = new Set<Socket>();
@@ -26,7 +26,7 @@ export class HttpConnections {
   #onEmpty: (() => void) | undefined;
 
   /** Without `room`, there are never more than `max` connections. */
-  constructor(max: number, room?: ConnectionRoom) {
+  constructor(max: number, room?: ConnectionSlots) {
     this.#max = max;
     this.#room = room;
   }

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer as Upgrader } from 'ws';
 import type { Clock } from '../../lib/clock.ts';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import type { ConnectionSlots } from '../../lib/connection-slots.ts';
 import { clientAddress } from '../socket/local-clients.ts';
 import type { MessageKind } from './frame-splitter.ts';
 import { libraryStream, WebSocketStream } from './web-socket-stream.ts';
@@ -24,7 +24,7 @@ export interface StreamServer {
 
 export interface WebSocketServerDeps {
   readonly clock: Pick<Clock, 'after'>;
-  readonly room: ConnectionRoom;
+  readonly room: ConnectionSlots;
 }
 
 /** The time until the request for the upgrade is complete. */

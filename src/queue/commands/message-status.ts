@@ -12,7 +12,7 @@ import {
   text,
   type ValueOf,
 } from '../../lib/layout.ts';
-import { tellsOfRetry } from '../../message/job-id.ts';
+import { reportsRetry } from '../../message/job-id.ts';
 import { END_TEXT_CHARS_MAX, REMEMBERED_MAX } from './limits.ts';
 
 /**
@@ -56,7 +56,7 @@ export const DETAILS = ['worker', 'reason', 'exchange', 'routingKey'] as const s
 
 /** Whether a message has ended because its worker has published a retry, which continues the job. */
 export const isRetried = ({ state, reason, exchange }: StatusDetails & { readonly state: MessageState }): boolean =>
-  state === 'rejected' && exchange === undefined && tellsOfRetry(reason);
+  state === 'rejected' && exchange === undefined && reportsRetry(reason);
 
 const detail = optional(text(END_TEXT_CHARS_MAX));
 const isEnd = (state: MessageState): boolean =>
@@ -90,20 +90,20 @@ export const storedEnds = checked(
  * `freed`: cancelled, and the next submission is no duplicate. `revoked` also stops submissions. `lifted`: the job was submitted or replayed
  * again. `spared`: revoked, and the job is still dead-lettered if its running attempt fails. The order is on disk.
  */
-export const MARK_KINDS = ['cancelled', 'revoked', 'lifted', 'freed', 'spared'] as const;
+export const CANCELLATION_KINDS = ['cancelled', 'revoked', 'lifted', 'freed', 'spared'] as const;
 
-const knownMark = record({
+const knownCancellation = record({
   digest,
   /** Shard time. */
   atMs: checked(number('f64', 0), Number.isFinite),
-  how: oneOf(MARK_KINDS),
+  how: oneOf(CANCELLATION_KINDS),
   /** Tells the cancellations of one job apart. All queues have the same one. */
   number: number('u32'),
 });
 /** The mark of a cancelled job, with its id. */
-export type KnownMark = ValueOf<typeof knownMark>;
-export type CancelMark = Pick<KnownMark, 'how' | 'number'>;
-export const storedMarks = list('u16', knownMark, REMEMBERED_MAX);
+export type KnownCancellation = ValueOf<typeof knownCancellation>;
+export type Cancellation = Pick<KnownCancellation, 'how' | 'number'>;
+export const storedCancellations = list('u16', knownCancellation, REMEMBERED_MAX);
 
 /** A failed attempt after which the job went on. */
 export interface FailedAttemptView {

@@ -47,7 +47,7 @@ export type IdColumn = 'ids' | 'tracked' | 'keys';
 export const CAPACITIES = [16, 64, 256, 1_024, CHUNK_REFERENCES] as const;
 
 /**
- * The bits of `ChunkStorage.marks`. They are on disk.
+ * The bits of `ChunkStorage.flags`. They are on disk.
  *
  * | bits | fact | accessor |
  * | --- | --- | --- |
@@ -99,7 +99,7 @@ export class ChunkStorage {
   /** How many returns of a message were not failed attempts; at most its count. Absent while all are 0. */
   pardons: Uint16Array | undefined = undefined;
   /** Small facts about a message: see the table of their bits. Absent while all are 0. */
-  marks: Uint8Array | undefined = undefined;
+  flags: Uint8Array | undefined = undefined;
   /** Three words for each message: its id for deduplication, or zeros. Absent while no message has one. */
   ids: Uint32Array | undefined = undefined;
   /** Like `ids`: the ids by which clients ask for the state of messages. Absent while no message has one. */
@@ -164,7 +164,7 @@ export class ChunkStorage {
     this.turns = original.turns?.slice();
     this.stateTimes = original.stateTimes?.slice();
     this.pardons = original.pardons?.slice();
-    this.marks = original.marks?.slice();
+    this.flags = original.flags?.slice();
     this.tracked = original.tracked?.slice();
     this.keys = original.keys?.slice();
     this.keyedIds = original.keyedIds?.slice();
@@ -207,7 +207,7 @@ export class ChunkStorage {
     if (this.times !== undefined) this.times[slot] = NEVER;
     if (this.uncounted !== undefined) this.uncounted[slot] = 0;
     if (this.pardons !== undefined) this.pardons[slot] = 0;
-    if (this.marks !== undefined) this.marks[slot] = 0;
+    if (this.flags !== undefined) this.flags[slot] = 0;
     if (this.needs !== undefined) this.needs[slot] = '';
     if (this.dueSince !== undefined) this.dueSince[slot] = 0;
     if (this.deferrals !== undefined) this.deferrals[slot] = 0;
@@ -228,7 +228,7 @@ export class ChunkStorage {
     if (other.uncounted !== undefined) this.uncountedColumn().set(other.uncounted);
     if (other.stateTimes !== undefined) this.stateTimeColumn().set(other.stateTimes);
     if (other.pardons !== undefined) this.pardonColumn().set(other.pardons);
-    if (other.marks !== undefined) this.markColumn().set(other.marks);
+    if (other.flags !== undefined) this.flagColumn().set(other.flags);
     if (other.ids !== undefined) this.idColumn().set(other.ids);
     if (other.tracked !== undefined) this.idColumn('tracked').set(other.tracked);
     if (other.keys !== undefined) this.idColumn('keys').set(other.keys);
@@ -260,7 +260,7 @@ export class ChunkStorage {
     if (other.uncounted !== undefined) this.uncountedColumn()[to] = other.uncounted[from]!;
     if (other.stateTimes !== undefined) this.stateTimeColumn()[to] = other.stateTimes[from]!;
     if (other.pardons !== undefined) this.pardonColumn()[to] = other.pardons[from]!;
-    if (other.marks !== undefined) this.markColumn()[to] = other.marks[from]!;
+    if (other.flags !== undefined) this.flagColumn()[to] = other.flags[from]!;
     if (other.ids !== undefined) this.idColumn().set(other.ids.subarray(from * 3, from * 3 + 3), to * 3);
     if (other.tracked !== undefined)
       this.idColumn('tracked').set(other.tracked.subarray(from * 3, from * 3 + 3), to * 3);
@@ -306,21 +306,21 @@ export class ChunkStorage {
   }
 
   crashesAt(slot: number): number {
-    return (this.marks?.[slot] ?? 0) & CRASHES;
+    return (this.flags?.[slot] ?? 0) & CRASHES;
   }
 
   setCrashes(slot: number, crashes: number): void {
-    const column = this.markColumn();
+    const column = this.flagColumn();
     column[slot] = (column[slot]! & ~CRASHES) | crashes;
   }
 
   /** Whether the message was in a queue before. Known in queues that keep the last message with each id. */
   hasComeBack(slot: number): boolean {
-    return ((this.marks?.[slot] ?? 0) & COME_BACK) !== 0;
+    return ((this.flags?.[slot] ?? 0) & COME_BACK) !== 0;
   }
 
   markComeBack(slot: number, publishedMs: number): void {
-    this.markColumn()[slot]! |= COME_BACK;
+    this.flagColumn()[slot]! |= COME_BACK;
     this.turnColumn()[slot] = publishedMs;
   }
 
@@ -331,20 +331,20 @@ export class ChunkStorage {
 
   /** Called when a message with the same tracked id arrives. `idOf` then finds this id only in the later message. */
   markEarlier(slot: number): void {
-    this.markColumn()[slot]! |= EARLIER;
+    this.flagColumn()[slot]! |= EARLIER;
   }
 
   /** The tracked id of a message if a later one has it, too. */
   earlierIdOf(slot: number): Digest | undefined {
-    return ((this.marks?.[slot] ?? 0) & EARLIER) === 0 ? undefined : this.#storedId(slot, 'tracked');
+    return ((this.flags?.[slot] ?? 0) & EARLIER) === 0 ? undefined : this.#storedId(slot, 'tracked');
   }
 
   freeEndsAt(slot: number): number {
-    return ((this.marks?.[slot] ?? 0) & FREE_ENDS) >>> FREE_ENDS_SHIFT;
+    return ((this.flags?.[slot] ?? 0) & FREE_ENDS) >>> FREE_ENDS_SHIFT;
   }
 
   countFreeEnd(slot: number): void {
-    this.markColumn()[slot]! += 1 << FREE_ENDS_SHIFT;
+    this.flagColumn()[slot]! += 1 << FREE_ENDS_SHIFT;
   }
 
   /** Whether the present consumer of the message has saved progress. */
@@ -353,12 +353,12 @@ export class ChunkStorage {
   }
 
   markProgress(slot: number): void {
-    this.markColumn()[slot]! |= this.#progressBits(slot);
+    this.flagColumn()[slot]! |= this.#progressBits(slot);
   }
 
   /** Called when a message returns: its next consumer has not saved progress yet, and the free ends begin at 0 again. */
   endProgress(slot: number): void {
-    if (this.hasProgressed(slot)) this.marks![slot]! &= ~this.#progressBits(slot);
+    if (this.hasProgressed(slot)) this.flags![slot]! &= ~this.#progressBits(slot);
   }
 
   #progressBits(slot: number): number {
@@ -366,11 +366,11 @@ export class ChunkStorage {
   }
 
   hasOpenedCircuit(slot: number): boolean {
-    return ((this.marks?.[slot] ?? 0) & CIRCUIT) === OPENED;
+    return ((this.flags?.[slot] ?? 0) & CIRCUIT) === OPENED;
   }
 
   markOpenedCircuit(slot: number): void {
-    const column = this.markColumn();
+    const column = this.flagColumn();
     column[slot] = (column[slot]! & ~CIRCUIT) | OPENED;
   }
 
@@ -405,9 +405,9 @@ export class ChunkStorage {
     return this.pardons;
   }
 
-  markColumn(): Uint8Array {
-    this.marks ??= new Uint8Array(this.capacity);
-    return this.marks;
+  flagColumn(): Uint8Array {
+    this.flags ??= new Uint8Array(this.capacity);
+    return this.flags;
   }
 
   idColumn(column: IdColumn = 'ids'): Uint32Array {
@@ -491,7 +491,7 @@ export class ChunkStorage {
   forgetAttempts(slot: number): void {
     this.counts[slot] = 1;
     this.pardonColumn()[slot] = 1;
-    if (this.marks !== undefined) this.setCrashes(slot, 0);
+    if (this.flags !== undefined) this.setCrashes(slot, 0);
   }
 
   /** Shard time until which a message waits aside. Its state must have a due time. */
@@ -523,7 +523,7 @@ export class ChunkStorage {
     this.stateTimeColumn()[slot] = sinceMs;
   }
 
-  /** Shard time until which a message is delayed again if its taker returns it; 0: it was not delayed. */
+  /** Shard time until which a message is delayed again if its consumer returns it; 0: it was not delayed. */
   delayedAgainUntilMs(slot: number): number {
     return this.states[slot] === ReferenceState.checkedOut ? Math.max(0, -(this.stateTimes?.[slot] ?? 0)) : 0;
   }
@@ -614,7 +614,7 @@ export class ChunkPool {
     storage.uncounted = undefined;
     storage.stateTimes = undefined;
     storage.pardons = undefined;
-    storage.marks = undefined;
+    storage.flags = undefined;
     storage.ids = undefined;
     storage.tracked = undefined;
     storage.keys = undefined;

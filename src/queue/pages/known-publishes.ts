@@ -92,7 +92,7 @@ export class KnownPublishes extends StatePage {
     this.isUsed = true;
     let known = this.#publishers.get(high);
     if (known?.low !== low) {
-      if (known === undefined) this.#makeRoom(areLastingApart ? low === LASTING : undefined, at);
+      if (known === undefined) this.#evict(areLastingApart ? low === LASTING : undefined, at);
       known = { low, through: 0, taken: [], refused: [], usedAt: at };
       this.#publishers.set(high, known);
     }
@@ -116,7 +116,7 @@ export class KnownPublishes extends StatePage {
   }
 
   /** `isLasting`: which kind of publisher needs the room. Undefined: all count together. */
-  #makeRoom(isLasting: boolean | undefined, at: LogIndex): void {
+  #evict(isLasting: boolean | undefined, at: LogIndex): void {
     const countMax = isLasting === true ? LASTING_PUBLISHERS_MAX : PUBLISHERS_MAX;
     if (this.#publishers.size < countMax) return;
     let oldest: number | undefined;
@@ -154,7 +154,7 @@ export class KnownPublishes extends StatePage {
     for (const [high, publisher] of other.#publishers) {
       const known = this.#publishers.get(high);
       if (known === undefined) {
-        this.#makeRoom(publisher.low === LASTING, usedAt);
+        this.#evict(publisher.low === LASTING, usedAt);
         this.#publishers.set(high, publisher);
       }
       if (known?.low !== publisher.low) continue;

@@ -245,7 +245,7 @@ export class ReferenceChunk extends StatePage {
       }
       const timeMs = storage.times?.[i] ?? NEVER;
       const pardons = storage.pardons?.[i] ?? 0;
-      const marks = storage.marks?.[i] ?? 0;
+      const marks = storage.flags?.[i] ?? 0;
       const isMarked = pardons + marks > 0;
       const id = storage.idOf(i);
       const messageGroup = storage.messageGroupOf(i);
@@ -321,7 +321,7 @@ export class ReferenceChunk extends StatePage {
       if ((flagged & TIMED) !== 0) storage.timeColumn()[i] = from.f64();
       if ((flagged & MARKED) !== 0) {
         storage.pardonColumn()[i] = from.u16();
-        storage.markColumn()[i] = from.u8();
+        storage.flagColumn()[i] = from.u8();
       }
       if ((flagged & IDENTIFIED) !== 0) storage.idColumn().set([from.u32(), from.u32(), from.u32()], i * 3);
       const messageGroup = (flagged & GROUPED) === 0 ? 0 : storedGroup.read(from);

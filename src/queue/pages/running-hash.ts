@@ -1,7 +1,7 @@
 import type { LogIndex } from '../../lib/ids.ts';
-import { HASH_MARK_ENTRIES, HASH_MARKS_KEPT } from '../commands/limits.ts';
+import { HASH_SAMPLE_ENTRIES, HASH_SAMPLES_KEPT } from '../commands/limits.ts';
 
-export interface HashMark {
+export interface HashSample {
   readonly index: LogIndex;
   readonly hash: number;
 }
@@ -12,15 +12,15 @@ export interface HashMark {
  */
 export class RunningHash {
   value: number;
-  #marks: HashMark[];
+  #samples: HashSample[];
 
-  constructor(value = 0x9e3779b9, marks: readonly HashMark[] = []) {
+  constructor(value = 0x9e3779b9, samples: readonly HashSample[] = []) {
     this.value = value;
-    this.#marks = [...marks];
+    this.#samples = [...samples];
   }
 
-  get marks(): readonly HashMark[] {
-    return this.#marks;
+  get samples(): readonly HashSample[] {
+    return this.#samples;
   }
 
   mix(word: number): void {
@@ -36,14 +36,14 @@ export class RunningHash {
     this.mix(value / 0x1_0000_0000);
   }
 
-  /** Records the value if (previous, index] contains a multiple of `HASH_MARK_ENTRIES`. */
-  markAt(previous: LogIndex, index: LogIndex): void {
-    if (Math.floor(previous / HASH_MARK_ENTRIES) === Math.floor(index / HASH_MARK_ENTRIES)) return;
-    this.#marks.push({ index, hash: this.value });
-    if (this.#marks.length > HASH_MARKS_KEPT) this.#marks.shift();
+  /** Records the value if (previous, index] contains a multiple of `HASH_SAMPLE_ENTRIES`. */
+  sampleAt(previous: LogIndex, index: LogIndex): void {
+    if (Math.floor(previous / HASH_SAMPLE_ENTRIES) === Math.floor(index / HASH_SAMPLE_ENTRIES)) return;
+    this.#samples.push({ index, hash: this.value });
+    if (this.#samples.length > HASH_SAMPLES_KEPT) this.#samples.shift();
   }
 
-  markOf(index: LogIndex): HashMark | undefined {
-    return this.#marks.find(mark => mark.index === index);
+  sampleOf(index: LogIndex): HashSample | undefined {
+    return this.#samples.find(sample => sample.index === index);
   }
 }

@@ -127,7 +127,7 @@ function restartSession(state: ShardState, { node, incarnation, through }: Comma
 }
 
 function check(state: ShardState, { index, hash }: CommandOf<'check'>): void {
-  const own = state.hash.markOf(index);
+  const own = state.hash.sampleOf(index);
   if (own && own.hash !== hash) state.effects.divergence = { index, leaderHash: hash, ownHash: own.hash };
 }
 

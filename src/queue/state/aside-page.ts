@@ -7,22 +7,22 @@ import type { Notes } from '../pages/notes.ts';
 import { DeadLetterColumns } from './dead-letter-columns.ts';
 import { type PendingDeadLetter, readDeadLetter, writeDeadLetter } from './pending-dead-letter.ts';
 
-/** Some dead letters of one way, ascending by number. */
+/** Some dead letters of one cause, ascending by number. */
 export class AsidePage extends StatePage {
   readonly queue: QueueId;
   /** Pages of a queue are counted from 1 on. */
   readonly page: number;
-  readonly way: number;
+  readonly cause: number;
   /** The numbers of all dead letters that were ever on the page. */
   readonly #numbers: number[] = [];
   /** By index in `#numbers`, counted from 1. */
   readonly #deadLetters = new DeadLetterColumns();
 
-  constructor(queue: QueueId, page: number, way: number) {
+  constructor(queue: QueueId, page: number, cause: number) {
     super();
     this.queue = queue;
     this.page = page;
-    this.way = way;
+    this.cause = cause;
   }
 
   get pageKey(): PageKey {
@@ -86,7 +86,7 @@ export class AsidePage extends StatePage {
   /** Includes the numbers of removed dead letters, because `takes` depends on them. */
   encode(out: ByteWriter): void {
     out.u48(this.queue);
-    out.u8(this.way);
+    out.u8(this.cause);
     out.u16(this.#numbers.length);
     for (const number of this.#numbers) out.u48(number);
     out.u16(this.size);

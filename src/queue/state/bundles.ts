@@ -19,16 +19,16 @@ export interface Oldest {
 export const PREPARED = Number.POSITIVE_INFINITY;
 
 const pageNumberOf = (row: number): number => Math.floor(row / BUNDLE_ROWS_PER_PAGE);
-const NUMBERS = ['preparedTo', 'start', 'front', 'end', 'head', 'count', 'cutMs'] as const;
+const NUMBERS = ['preparedTo', 'start', 'headRow', 'end', 'head', 'count', 'cutMs'] as const;
 
 /** The messages of a stream that come before its first reference (R40). The rules are in `rules/remembering/bundling.ts`. */
 export class Bundles extends StatePage {
   readonly queue: QueueId;
   /** In a history: the jobs in its queue's chunks below this number know the offsets of their copies. */
   preparedTo = 0;
-  /** The rows from `front` up to `end` have the messages. Those from `start` up to `front` must still release their bodies. */
+  /** The rows from `headRow` up to `end` have the messages. Those from `start` up to `headRow` must still release their bodies. */
   start = 0;
-  front = 0;
+  headRow = 0;
   end = 0;
   /** The offset of the oldest message, if `count` is above 0. It is the first of its row, unless that row is a gap or has its table here. */
   head = 0;
@@ -68,7 +68,7 @@ export class Bundles extends StatePage {
 
   /** The number of the first row for which the test holds; `end` if there is none. It must also hold for all later rows. */
   search(holds: (row: BundleRow) => boolean): number {
-    let [low, high] = [this.front, this.end];
+    let [low, high] = [this.headRow, this.end];
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
       if (holds(this.row(middle))) high = middle;
@@ -88,7 +88,7 @@ export class Bundles extends StatePage {
     const row = this.rowOf(offset);
     if (row === undefined) return undefined;
     const { first, count, firstMs, lastMs } = row;
-    const table = first <= this.head ? this.#tables.get(this.front) : undefined;
+    const table = first <= this.head ? this.#tables.get(this.headRow) : undefined;
     if (table !== undefined) return table.timeAt(offset);
     return offset === first + count - 1 ? lastMs : firstMs + ((lastMs - firstMs) * (offset - first)) / (count - 1);
   }
@@ -120,7 +120,7 @@ export class Bundles extends StatePage {
   /** The rows whose tables should be here, and are not. */
   get closed(): number[] {
     const numbers: number[] = [];
-    for (let number = this.front; number < Math.min(this.end, this.front + OPEN_BUNDLES); number++)
+    for (let number = this.headRow; number < Math.min(this.end, this.headRow + OPEN_BUNDLES); number++)
       if (!this.#tables.has(number) && this.row(number).shares === COPIED) numbers.push(number);
     return numbers;
   }
@@ -138,7 +138,7 @@ export class Bundles extends StatePage {
   /** The oldest message; without its table, the whole row. Requires `count` above 0. */
   get oldest(): Oldest {
     if (this.#oldest !== undefined) return this.#oldest;
-    const table = this.#tables.get(this.front);
+    const table = this.#tables.get(this.headRow);
     this.#oldest = table
       ? { count: 1, bytes: table.lengthAt(this.head), timeMs: table.timeAt(this.head) }
       : this.firstRow;
@@ -147,8 +147,8 @@ export class Bundles extends StatePage {
 
   /** All messages that are left of the first row. Requires `count` above 0. */
   get firstRow(): Oldest {
-    const row = this.row(this.front);
-    const bytes = messageBytesOf(row) - (this.#tables.get(this.front)?.bytesBefore(this.head) ?? 0);
+    const row = this.row(this.headRow);
+    const bytes = messageBytesOf(row) - (this.#tables.get(this.headRow)?.bytesBefore(this.head) ?? 0);
     return { count: row.first + row.count - this.head, bytes, timeMs: row.lastMs };
   }
 
@@ -157,15 +157,15 @@ export class Bundles extends StatePage {
     this.#touch(tracker);
     this.head += count;
     this.count -= count;
-    if (this.head < (this.#tables.get(this.front)?.end ?? 0)) return false;
-    this.#tables.delete(this.front++);
+    if (this.head < (this.#tables.get(this.headRow)?.end ?? 0)) return false;
+    this.#tables.delete(this.headRow++);
     return true;
   }
 
   /** Makes a gap of the row with this message (`rules/leaving/lost-bodies.ts`). Returns the size of the messages that it had left. */
   leaveGap(tracker: PageTracker, offset: number): number {
     const number = this.search(({ first, count }) => first + count > offset);
-    const bytes = number === this.front ? this.firstRow.bytes : messageBytesOf(this.row(number));
+    const bytes = number === this.headRow ? this.firstRow.bytes : messageBytesOf(this.row(number));
     const page = this.#pages.get(pageNumberOf(number))!;
     this.#touch(tracker);
     tracker.touch(page);
@@ -177,12 +177,12 @@ export class Bundles extends StatePage {
   /** Drops all messages in constant time. */
   clear(tracker: PageTracker): void {
     this.#touch(tracker);
-    this.front = this.end;
+    this.headRow = this.end;
     this.count = 0;
     this.#tables.clear();
   }
 
-  /** Removes the row at `start`, whose body the caller must release. Requires `start` below `front`. */
+  /** Removes the row at `start`, whose body the caller must release. Requires `start` below `headRow`. */
   takeDropped(tracker: PageTracker): BundleRow {
     this.#touch(tracker);
     const [row, number] = [this.row(this.start), pageNumberOf(this.start)];

@@ -4,7 +4,7 @@ import { CANARY_DEVIATIONS, CANARY_FAILURES_MAX, RELEASES_KNOWN_MAX } from '../c
 import { NEVER } from '../commands/shard-time.ts';
 
 /** The share of a release that gets as many messages as its workers can take. */
-export const WHOLE = 100;
+export const FULL_SHARE = 100;
 /** A value of `waitsUntilMs`: no message was taken in time, so a new release gets one beyond its share. */
 export const WAITED = 0;
 /** Stored with the number of releases if `waitsUntilMs` follows them. */
@@ -46,7 +46,7 @@ export interface CanaryRelease {
   comparison: Comparison;
 }
 
-const rankOf = ({ share }: CanaryRelease): number => (share === WHOLE ? 2 : Math.sign(share));
+const rankOf = ({ share }: CanaryRelease): number => (share === FULL_SHARE ? 2 : Math.sign(share));
 
 /**
  * Whether a release limits another one. Releases with a whole share come first, and those that have failed last; otherwise, the one that the
@@ -74,8 +74,8 @@ export class CanaryDeployment {
   }
 
   /** Whether the release has had less than its share. */
-  hasRoom({ given, share, before }: CanaryRelease): boolean {
-    return given * WHOLE < share * (this.deliveries - before);
+  hasCapacity({ given, share, before }: CanaryRelease): boolean {
+    return given * FULL_SHARE < share * (this.deliveries - before);
   }
 
   add(release: string, share: number, nowMs: number): void {
@@ -90,13 +90,13 @@ export class CanaryDeployment {
 
   set(own: CanaryRelease, share: number, nowMs: number, isStopped = false): void {
     Object.assign(own, { share, isStopped, sinceMs: nowMs, before: this.deliveries, given: 0, ended: 0 });
-    if (share === 0 || share === WHOLE) own.comparison = newComparison();
+    if (share === 0 || share === FULL_SHARE) own.comparison = newComparison();
   }
 
   /** Counts a message that the release has ended, for itself and for the later releases that are compared with it. */
   compare(release: CanaryRelease, isFailure: boolean): void {
     for (const one of this.known.values()) {
-      if (one.share === 0 || one.share === WHOLE) continue;
+      if (one.share === 0 || one.share === FULL_SHARE) continue;
       if (one === release) one.comparison.failed += Number(isFailure);
       else if (comesBefore(release, one)) {
         one.comparison.othersEnded++;

@@ -6,29 +6,29 @@ import type { QueueConsumer } from './consumers.ts';
  */
 export interface ConsumerRings {
   /** The first consumer in order, which has the highest priority. */
-  ringFront: QueueConsumer | undefined;
+  ringHead: QueueConsumer | undefined;
   /** The first consumers of the other rings, by ascending priority. Empty or undefined while there is one priority. */
-  lowerFronts: QueueConsumer[] | undefined;
+  lowerHeads: QueueConsumer[] | undefined;
 }
 
 /** Adds a consumer after the others of its priority. */
 export function appendToRing(rings: ConsumerRings, consumer: QueueConsumer): void {
-  const front = rings.ringFront;
-  if (front === undefined) rings.ringFront = alone(consumer);
-  else if (front.priority === consumer.priority) linkBehind(front, consumer);
-  else if (front.priority < consumer.priority) {
-    rings.lowerFronts ??= [];
-    rings.lowerFronts.push(front);
-    rings.ringFront = alone(consumer);
+  const head = rings.ringHead;
+  if (head === undefined) rings.ringHead = alone(consumer);
+  else if (head.priority === consumer.priority) linkBehind(head, consumer);
+  else if (head.priority < consumer.priority) {
+    rings.lowerHeads ??= [];
+    rings.lowerHeads.push(head);
+    rings.ringHead = alone(consumer);
   } else appendToLower(rings, consumer);
 }
 
 function appendToLower(rings: ConsumerRings, consumer: QueueConsumer): void {
-  rings.lowerFronts ??= [];
-  const lower = rings.lowerFronts;
+  rings.lowerHeads ??= [];
+  const lower = rings.lowerHeads;
   const at = ringIndexOf(lower, consumer.priority);
-  const front = lower[at];
-  if (front?.priority === consumer.priority) linkBehind(front, consumer);
+  const head = lower[at];
+  if (head?.priority === consumer.priority) linkBehind(head, consumer);
   else lower.splice(at, 0, alone(consumer));
 }
 
@@ -41,8 +41,8 @@ export function leaveRing(rings: ConsumerRings, consumer: QueueConsumer): void {
     consumer.ringPrevious!.ringNext = next;
     next.ringPrevious = consumer.ringPrevious;
   }
-  if (rings.ringFront === consumer) rings.ringFront = others ?? rings.lowerFronts?.pop();
-  else if (rings.ringFront!.priority !== consumer.priority) leaveLower(rings.lowerFronts!, consumer, others);
+  if (rings.ringHead === consumer) rings.ringHead = others ?? rings.lowerHeads?.pop();
+  else if (rings.ringHead!.priority !== consumer.priority) leaveLower(rings.lowerHeads!, consumer, others);
   consumer.ringNext = undefined;
   consumer.ringPrevious = undefined;
 }
@@ -57,13 +57,13 @@ function leaveLower(lower: QueueConsumer[], consumer: QueueConsumer, others: Que
 /** All consumers, in the order in which they are served. */
 export function consumersInOrder(rings: ConsumerRings): QueueConsumer[] {
   const order: QueueConsumer[] = [];
-  if (rings.ringFront === undefined) return order;
-  for (const front of [...(rings.lowerFronts ?? []), rings.ringFront].reverse()) {
-    let consumer = front;
+  if (rings.ringHead === undefined) return order;
+  for (const head of [...(rings.lowerHeads ?? []), rings.ringHead].reverse()) {
+    let consumer = head;
     do {
       order.push(consumer);
       consumer = consumer.ringNext!;
-    } while (consumer !== front);
+    } while (consumer !== head);
   }
   return order;
 }
@@ -74,21 +74,21 @@ function alone(consumer: QueueConsumer): QueueConsumer {
   return consumer;
 }
 
-function linkBehind(front: QueueConsumer, consumer: QueueConsumer): void {
-  const back = front.ringPrevious!;
-  consumer.ringNext = front;
+function linkBehind(head: QueueConsumer, consumer: QueueConsumer): void {
+  const back = head.ringPrevious!;
+  consumer.ringNext = head;
   consumer.ringPrevious = back;
   back.ringNext = consumer;
-  front.ringPrevious = consumer;
+  head.ringPrevious = consumer;
 }
 
 /** The index of the ring with this priority, or the index at which it belongs. */
-function ringIndexOf(fronts: readonly QueueConsumer[], priority: number): number {
+function ringIndexOf(heads: readonly QueueConsumer[], priority: number): number {
   let low = 0;
-  let high = fronts.length;
+  let high = heads.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (fronts[middle]!.priority < priority) low = middle + 1;
+    if (heads[middle]!.priority < priority) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -87,13 +87,13 @@ export class DeadLetterBox extends StatePage {
     // One dead letter on its way may be larger than this, so bytes now count only when dead letters are stuck.
     if (version < VERSIONS.v72 && this.bytes >= DEAD_LETTER_BYTES_MAX) return true;
     return (
-      !this.hasRoomForExpired &&
+      !this.hasCapacityForExpired &&
       timeMs - this.#deadLetters.get(this.#deadLetters.firstNumber)!.timeMs >= DEAD_LETTER_STUCK_MS
     );
   }
 
   /** Whether expired messages may become dead letters. Otherwise they wait in their queue, because a million may expire at once. */
-  get hasRoomForExpired(): boolean {
+  get hasCapacityForExpired(): boolean {
     return this.#isBelowShare(DEAD_LETTERS_EXPIRED_SHARE);
   }
 
@@ -156,9 +156,9 @@ export class DeadLetterBox extends StatePage {
   }
 
   /** The dead letter no longer counts towards the limits. */
-  setAside(tracker: PageTracker, number: number, way: number): void {
+  setAside(tracker: PageTracker, number: number, cause: number): void {
     const deadLetter = this.#takeOfRoom(number);
-    if (deadLetter !== undefined) this.aside.add(tracker, deadLetter, way);
+    if (deadLetter !== undefined) this.aside.add(tracker, deadLetter, cause);
   }
 
   #takeOfRoom(number: number): PendingDeadLetter | undefined {
@@ -198,11 +198,11 @@ const ATTEMPTS_KNOWN = 1_000;
 
 /**
  * The dead letters of one queue that were set aside, because a routing key leads to no queue, or because a target is full. A small number,
- * the _way_, stands for that reason. Dead letters of one way are kept together, and a few of them show whether all can be delivered.
+ * the _cause_, stands for that reason. Dead letters of one cause are kept together, and a few of them show whether all can be delivered.
  */
 class AsideDeadLetters {
   readonly #queue: QueueId;
-  readonly #ways = new Map<number, AsidePage[]>();
+  readonly #causes = new Map<number, AsidePage[]>();
   /** The page that was found last. Dead letters usually leave one after the other. */
   #latest: AsidePage | undefined = undefined;
   /** Saves memory, because equal attempts share one object. */
@@ -215,18 +215,18 @@ class AsideDeadLetters {
     this.#queue = queue;
   }
 
-  get ways(): IterableIterator<number> {
-    return this.#ways.keys();
+  get causes(): IterableIterator<number> {
+    return this.#causes.keys();
   }
 
   *pages(): IterableIterator<AsidePage> {
-    for (const pages of this.#ways.values()) yield* pages;
+    for (const pages of this.#causes.values()) yield* pages;
   }
 
-  /** The dead letter with this number, or the next one. `way`: considers only dead letters of this way. */
-  from(number: number, way?: number): PendingDeadLetter | undefined {
+  /** The dead letter with this number, or the next one. `cause`: considers only dead letters of this cause. */
+  from(number: number, cause?: number): PendingDeadLetter | undefined {
     let found: PendingDeadLetter | undefined;
-    for (const page of way === undefined ? this.pages() : (this.#ways.get(way) ?? [])) {
+    for (const page of cause === undefined ? this.pages() : (this.#causes.get(cause) ?? [])) {
       const deadLetter = page.from(number);
       if (deadLetter !== undefined && deadLetter.number < (found?.number ?? Number.POSITIVE_INFINITY))
         found = deadLetter;
@@ -239,10 +239,10 @@ class AsideDeadLetters {
   }
 
   /** There may be a million dead letters, so reasons are stored without their numbers and ids. */
-  add(tracker: PageTracker, found: PendingDeadLetter, way: number): void {
+  add(tracker: PageTracker, found: PendingDeadLetter, cause: number): void {
     const deadLetter = found.failure === undefined ? found : { ...found, failure: this.#shared(found.failure) };
-    const pages = this.#ways.getOrInsertComputed(way, () => []);
-    if (pages.at(-1)?.takes(deadLetter.number) !== true) pages.push(new AsidePage(this.#queue, ++this.lastPage, way));
+    const pages = this.#causes.getOrInsertComputed(cause, () => []);
+    if (pages.at(-1)?.takes(deadLetter.number) !== true) pages.push(new AsidePage(this.#queue, ++this.lastPage, cause));
     const page = pages.at(-1)!;
     tracker.touch(page);
     page.add(deadLetter);
@@ -262,7 +262,7 @@ class AsideDeadLetters {
 
   /** Pages must be restored in ascending order. */
   restore(page: AsidePage): void {
-    this.#ways.getOrInsertComputed(page.way, () => []).push(page);
+    this.#causes.getOrInsertComputed(page.cause, () => []).push(page);
     this.size += page.size;
   }
 
@@ -280,9 +280,9 @@ class AsideDeadLetters {
   #drop(tracker: PageTracker, page: AsidePage): void {
     tracker.remove(page);
     this.#latest = undefined;
-    const left = this.#ways.get(page.way)!.filter(other => other !== page);
-    if (left.length === 0) this.#ways.delete(page.way);
-    else this.#ways.set(page.way, left);
+    const left = this.#causes.get(page.cause)!.filter(other => other !== page);
+    if (left.length === 0) this.#causes.delete(page.cause);
+    else this.#causes.set(page.cause, left);
   }
 
   pageOf(number: number): AsidePage | undefined {

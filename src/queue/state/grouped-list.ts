@@ -23,7 +23,7 @@ const idOf = (messageGroup: number): Digest => [
  */
 export class GroupedList extends MessageList implements IdStore {
   /** The position of the first message of each group. */
-  readonly #fronts = new IdTable(this, count => new Float64Array(count));
+  readonly #heads = new IdTable(this, count => new Float64Array(count));
   /**
    * Groups with earlier messages in another shard, for which those here wait (R33). Undefined: there may be any number, and the queue
    * delivers nothing.
@@ -31,7 +31,7 @@ export class GroupedList extends MessageList implements IdStore {
   heldGroups: ReadonlySet<number> | undefined = NO_GROUPS;
 
   override get memoryBytes(): number {
-    return super.memoryBytes + this.#fronts.memoryBytes;
+    return super.memoryBytes + this.#heads.memoryBytes;
   }
 
   /** Messages may be ready before earlier ones, so all of them are listed like returned ones. */
@@ -47,14 +47,14 @@ export class GroupedList extends MessageList implements IdStore {
     const slot = chunk.slotOf(position);
     const columns = chunk.storage!.messageGroupColumns();
     columns.messageGroups[slot] = messageGroup;
-    const front = this.#fronts.find(idOf(messageGroup));
-    const last = front === NOT_FOUND ? position : this.#previousOf(front);
+    const head = this.#heads.find(idOf(messageGroup));
+    const last = head === NOT_FOUND ? position : this.#previousOf(head);
     columns.previous.set(slot, last);
-    columns.next.set(slot, front === NOT_FOUND ? position : front);
-    if (front === NOT_FOUND) this.#fronts.set(idOf(messageGroup), position);
+    columns.next.set(slot, head === NOT_FOUND ? position : head);
+    if (head === NOT_FOUND) this.#heads.set(idOf(messageGroup), position);
     else {
       this.#setNext(last, position);
-      this.#setPrevious(front, position);
+      this.#setPrevious(head, position);
     }
   }
 
@@ -65,16 +65,16 @@ export class GroupedList extends MessageList implements IdStore {
     if (next === NO_NEIGHBOUR) return undefined;
     const position = chunk.positionAt(slot);
     const id = idOf(messageGroups!.messageGroups[slot]!);
-    const isFront = this.#fronts.find(id) === position;
-    if (next === position) this.#fronts.remove(id, position);
+    const isHead = this.#heads.find(id) === position;
+    if (next === position) this.#heads.remove(id, position);
     else {
       const previous = messageGroups!.previous.at(slot);
       this.#setNext(previous, next);
       this.#setPrevious(next, previous);
-      if (isFront) this.#fronts.set(id, next);
+      if (isHead) this.#heads.set(id, next);
     }
     messageGroups!.leave(slot);
-    return isFront && next !== position ? next : undefined;
+    return isHead && next !== position ? next : undefined;
   }
 
   /**
@@ -82,34 +82,34 @@ export class GroupedList extends MessageList implements IdStore {
    * a node that does not know the new version yet finds the wide one.
    */
   numberFor(messageGroup: number, mayBeWide: boolean): number {
-    if (!mayBeWide || this.frontOf(messageGroup) !== undefined) return messageGroup;
+    if (!mayBeWide || this.headOf(messageGroup) !== undefined) return messageGroup;
     const narrow = narrowGroup(messageGroup);
-    if (narrow !== messageGroup) return this.frontOf(narrow) === undefined ? messageGroup : narrow;
+    if (narrow !== messageGroup) return this.headOf(narrow) === undefined ? messageGroup : narrow;
     const held = [...(this.heldGroups ?? [])].find(other => narrowGroup(other) === narrow);
     return this.groupsOf(narrow)[0] ?? held ?? narrow;
   }
 
   /** The groups with messages for which this number stands, ascending. */
   groupsOf(messageGroup: number): number[] {
-    const alike = Array.from(this.#fronts.alike(idOf(messageGroup)), place => this.#groupAt(place));
+    const alike = Array.from(this.#heads.alike(idOf(messageGroup)), place => this.#groupAt(place));
     return alike.filter(other => other === messageGroup || narrowGroup(other) === messageGroup).sort((a, b) => a - b);
   }
 
   /** The number of groups that have messages. */
   get groupCount(): number {
-    return this.#fronts.size;
+    return this.#heads.size;
   }
 
   /** The groups that have messages, ascending, because the order in the table may differ between replicas. Undefined: more than `max`. */
   groupsUpTo(max: number): readonly number[] | undefined {
     if (this.groupCount > max) return undefined;
-    return Array.from(this.#fronts.places(), place => this.#groupAt(place)).sort((a, b) => a - b);
+    return Array.from(this.#heads.places(), place => this.#groupAt(place)).sort((a, b) => a - b);
   }
 
   /** The groups that have messages and fulfil this condition, like `groupsUpTo`. */
   groupsThat(isMeant: (messageGroup: number) => boolean, max: number): readonly number[] | undefined {
     const found: number[] = [];
-    for (const place of this.#fronts.places()) {
+    for (const place of this.#heads.places()) {
       const messageGroup = this.#groupAt(place);
       if (isMeant(messageGroup) && found.push(messageGroup) > max) return undefined;
     }
@@ -117,21 +117,21 @@ export class GroupedList extends MessageList implements IdStore {
   }
 
   /** Position of the first message of a group. Undefined: the group has no messages. */
-  frontOf(messageGroup: number): number | undefined {
-    const position = this.#fronts.find(idOf(messageGroup));
+  headOf(messageGroup: number): number | undefined {
+    const position = this.#heads.find(idOf(messageGroup));
     return position === NOT_FOUND ? undefined : position;
   }
 
   /** Whether no earlier message of the same group exists. */
-  isFront(chunk: ReferenceChunk, slot: number): boolean {
+  isHead(chunk: ReferenceChunk, slot: number): boolean {
     const messageGroup = chunk.storage!.messageGroupOf(slot);
-    return messageGroup === 0 || this.#fronts.find(idOf(messageGroup)) === chunk.positionAt(slot);
+    return messageGroup === 0 || this.#heads.find(idOf(messageGroup)) === chunk.positionAt(slot);
   }
 
   /** Only messages that consumers hold are left. `join` adds them to their lines again. */
   override startGeneration(): void {
     super.startGeneration();
-    this.#fronts.clear();
+    this.#heads.clear();
   }
 
   /** Messages leave in any order, so those that are left of any full chunk may stay for long. */

@@ -79,7 +79,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   }
 
   /** All places of an id that is known, the last one first. */
-  *places(
+  *entriesOf(
     id: Digest,
     nowMs: number,
     limits: IdWindowLimits,

@@ -113,7 +113,7 @@ export class PositionsByRelease {
   }
 
   /** Whether messages wait for this release, or not yet for too many others. */
-  hasRoomFor(release: string): boolean {
+  hasCapacityFor(release: string): boolean {
     return this.#waiting.length < NEEDED_RELEASES_MAX || this.#waiting.some(one => one.release === release);
   }
 
@@ -136,15 +136,15 @@ export class KeptMessages {
   /** For consumers with the release that they need. */
   readonly reserved: PositionsByRelease;
 
-  constructor(places: PositionStates) {
+  constructor(states: PositionStates) {
     const { suspect, reserved } = ReferenceState;
     this.suspects = new PositionsByRelease(
-      release => new AscendingPositions(position => places.isKept(position, suspect, release)),
+      release => new AscendingPositions(position => states.isKept(position, suspect, release)),
       (position, other) => position < other,
     );
     this.reserved = new PositionsByRelease(
-      release => places.newReservedOrder(position => places.isKept(position, reserved, release)),
-      (position, other) => places.precedes(position, other),
+      release => states.newReservedOrder(position => states.isKept(position, reserved, release)),
+      (position, other) => states.precedes(position, other),
     );
   }
 
@@ -157,14 +157,14 @@ export class KeptMessages {
 /** Adds the message in this slot if it waits for certain consumers. */
 export function withKept(
   kept: KeptMessages | undefined,
-  places: PositionStates,
+  states: PositionStates,
   chunk: ReferenceChunk,
   slot: number,
 ): KeptMessages | undefined {
   const storage = chunk.storage!;
   const state = storage.states[slot];
   if (state !== ReferenceState.suspect && state !== ReferenceState.reserved) return kept;
-  const all = kept ?? new KeptMessages(places);
+  const all = kept ?? new KeptMessages(states);
   const [release, position] = [storage.needAt(slot), chunk.positionAt(slot)];
   if (state === ReferenceState.suspect) all.suspects.add(release, 0, position);
   else all.reserved.add(release, chunk.priority, position);

@@ -162,7 +162,7 @@ export class MessageList {
   }
 
   /** When the first ready message expires. */
-  get frontExpiryMs(): number {
+  get headExpiryMs(): number {
     if (this.ready === 0) return NEVER;
     const position = this.firstReady;
     const chunk = this.chunkOfTaken(position);
@@ -434,8 +434,8 @@ export class MessageList {
   }
 
   /** `ready`, counted again for a check. */
-  get readyByPlace(): number {
-    return this.allLists().reduce((sum, { readyByPlace }) => sum + readyByPlace, this.bundled);
+  get readyByPosition(): number {
+    return this.allLists().reduce((sum, { readyByPosition }) => sum + readyByPosition, this.bundled);
   }
 
   /** The chunk of a message that is ready, or was ready until now. */

@@ -27,7 +27,7 @@ class SharedTexts {
   }
 
   /** Whether a message has this text, or less than half of the room is in use. */
-  hasSpareRoomFor(text: string): boolean {
+  hasSpareCapacityFor(text: string): boolean {
     const number = this.#numbers.get(text);
     return this.#used < FAILURE_TEXTS_MAX / 2 || (number !== undefined && this.#uses[number - 1]! > 0);
   }

@@ -12,7 +12,7 @@ const NOTHING = -1;
 
 /**
  * The ready messages of a queue whose groups take turns. The group that was served longest ago comes first. Messages are sorted by the
- * turns that were known at their last check, so each is checked again when it comes to the front.
+ * turns that were known at their last check, so each is checked again when it comes to the head.
  */
 export class ReadyByTurn extends ReadyList {
   readonly #turns: Turns;
@@ -85,7 +85,7 @@ export class ReadyByTurn extends ReadyList {
     this.#latest = NOTHING;
   }
 
-  override get readyByPlace(): number {
+  override get readyByPosition(): number {
     return this.#size;
   }
 

@@ -42,7 +42,7 @@ export class ReadyList {
     return this.#returned === undefined ? this.head : this.#returned.first;
   }
 
-  take(places: PositionStates): number {
+  take(states: PositionStates): number {
     if (this.#returned !== undefined) {
       const position = this.#returned.pop();
       // A message that was passed over and returned is listed twice.
@@ -51,24 +51,24 @@ export class ReadyList {
         this.#returnedGaps--;
       }
       if (this.#returned.size === 0) this.#returned = undefined;
-      if (this.#returnedGaps > 0) this.#skipReturnedGaps(places);
+      if (this.#returnedGaps > 0) this.#skipReturnedGaps(states);
       return position;
     }
     const position = this.head;
     this.#advance();
-    if (this.#gaps > 0) this.#skipGaps(places);
+    if (this.#gaps > 0) this.#skipGaps(states);
     return position;
   }
 
   /** Called when the message at `position` has left, whatever its place. */
-  passOver(places: PositionStates, position: number): void {
+  passOver(states: PositionStates, position: number): void {
     if (position < this.head) {
       if (!this.#returned!.takeLast(position)) this.#returnedGaps++;
       if (this.#returned!.size === 0) this.#returned = undefined;
-      this.#skipReturnedGaps(places);
+      this.#skipReturnedGaps(states);
     } else {
       this.#gaps++;
-      this.#skipGaps(places);
+      this.#skipGaps(states);
     }
   }
 
@@ -121,26 +121,26 @@ export class ReadyList {
   }
 
   /** The number of ready messages, for a recount. */
-  get readyByPlace(): number {
+  get readyByPosition(): number {
     const jumped = this.#jumps?.reduce((sum, { from, to }) => sum + to - from, 0) ?? 0;
     return this.tail - this.head - jumped - this.#gaps + (this.#returned?.size ?? 0) - this.#returnedGaps;
   }
 
   /** Counts the gaps of a restored list that has all of its positions, of which `ready` are ready. */
   restoreGaps(ready: number): void {
-    this.#gaps = this.readyByPlace - ready;
+    this.#gaps = this.readyByPosition - ready;
   }
 
   /** Moves `head` to the first ready message, or to the tail. */
-  #skipGaps(places: PositionStates): void {
-    while (this.#gaps > 0 && !places.isReady(this.head)) {
+  #skipGaps(states: PositionStates): void {
+    while (this.#gaps > 0 && !states.isReady(this.head)) {
       this.#advance();
       this.#gaps--;
     }
   }
 
-  #skipReturnedGaps(places: PositionStates): void {
-    while (this.#returnedGaps > 0 && !places.isReady(this.#returned!.first)) {
+  #skipReturnedGaps(states: PositionStates): void {
+    while (this.#returnedGaps > 0 && !states.isReady(this.#returned!.first)) {
       this.#returned!.pop();
       this.#returnedGaps--;
       if (this.#returned!.size === 0) this.#returned = undefined;

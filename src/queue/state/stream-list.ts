@@ -31,7 +31,7 @@ export class StreamList extends MessageList {
    * The stream drops its first message at the maximum age, or at once if the stream is too large. The age of a restored message counts from
    * the restore, so that an old backup is still of use.
    */
-  override get frontExpiryMs(): number {
+  override get headExpiryMs(): number {
     const { maxAgeMs = NEVER, maxBytes, maxMessages } = this.config.stream!;
     const restoredMs = this.#stream.totals?.restoredMs ?? 0;
     if (this.bundled > 0) {
@@ -44,7 +44,7 @@ export class StreamList extends MessageList {
     }
     if (maxBytes !== undefined && this.readyBytes > maxBytes && this.ready > 1) return 0;
     if (maxMessages !== undefined && this.ready > maxMessages) return 0;
-    return Math.max(super.frontExpiryMs, restoredMs) + maxAgeMs;
+    return Math.max(super.headExpiryMs, restoredMs) + maxAgeMs;
   }
 
   override isShared({ storage }: ReferenceChunk, slot: number): boolean {

@@ -2,11 +2,11 @@ import type { Digest } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import type { IdWindowLimits } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
+import type { CancellationPage } from '../pages/cancellation-page.ts';
 import type { PageTracker } from '../pages/checkpoint-pages.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import { EndPage } from '../pages/end-page.ts';
 import { NOT_FOUND } from '../pages/id-table.ts';
-import type { MarkPage } from '../pages/mark-page.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { IdWindow } from './id-window.ts';
 import type { MessageList } from './message-list.ts';
@@ -25,7 +25,7 @@ export class Tracking {
   /** Failed attempts at messages that stayed in the queue. Undefined: there was none. */
   attempts: IdWindow<EndPage> | undefined = undefined;
   /** The marks of cancelled jobs. Undefined: there was none. */
-  cancels: IdWindow<MarkPage> | undefined = undefined;
+  cancels: IdWindow<CancellationPage> | undefined = undefined;
   /** Shard time since which the queue records ids; `NEVER`: its settings do not ask for it. */
   sinceMs = NEVER;
 
@@ -48,7 +48,7 @@ export class Tracking {
   }
 
   /** The pages of all records. */
-  *pages(): IterableIterator<EndPage | MarkPage> {
+  *pages(): IterableIterator<EndPage | CancellationPage> {
     yield* this.ends.pages();
     if (this.attempts !== undefined) yield* this.attempts.pages();
     if (this.cancels !== undefined) yield* this.cancels.pages();

@@ -111,7 +111,7 @@ export class TurnList extends GroupedList {
   }
 
   #addToGroup(position: number, messageGroup: number): void {
-    const { storage, slot } = this.#placeOf(position);
+    const { storage, slot } = this.#slotOf(position);
     let turn = this.#turns.get(messageGroup);
     if (turn === undefined) {
       turn = { messageGroup, out: 0, offered: NONE, next: position, returned: undefined, barriers: undefined };
@@ -132,7 +132,7 @@ export class TurnList extends GroupedList {
     if (isOut(chunk.storage!.states[slot]!)) turn.out--;
     else withdraw(turn, position);
     const next = super.leave(chunk, slot);
-    if ((this.frontOf(turn.messageGroup) ?? NO_MESSAGE) >= this.regroupFrom) this.#turns.delete(turn.messageGroup);
+    if ((this.headOf(turn.messageGroup) ?? NO_MESSAGE) >= this.regroupFrom) this.#turns.delete(turn.messageGroup);
     return next;
   }
 
@@ -172,7 +172,7 @@ export class TurnList extends GroupedList {
   /** Restores the offers of each group, when all messages have their states. */
   restoreOffers(): void {
     for (const turn of this.messageGroups) {
-      for (let next = this.nextOf(turn); turn.offered.length < this.roomOf(turn) && this.isOpen(turn, next);) {
+      for (let next = this.nextOf(turn); turn.offered.length < this.freeSlotsOf(turn) && this.isOpen(turn, next);) {
         this.offer(turn, next);
         next = this.nextOf(turn);
       }
@@ -180,7 +180,7 @@ export class TurnList extends GroupedList {
   }
 
   /** The number of messages of the group that may be offered. */
-  roomOf({ out, messageGroup }: MessageGroupTurn): number {
+  freeSlotsOf({ out, messageGroup }: MessageGroupTurn): number {
     if (hasGroup(this.heldGroups, messageGroup)) return 0;
     const { groupConcurrency, groupRate } = this.config;
     if (groupConcurrency === undefined) return 1;
@@ -193,19 +193,19 @@ export class TurnList extends GroupedList {
     while (barriers !== undefined && barriers.size > 0 && !this.#isInLine(barriers.first)) barriers.pop();
     const barrier = barriers === undefined || barriers.size === 0 ? NO_MESSAGE : barriers.first;
     if (position < barrier && this.config.groupConcurrency !== undefined) return position !== NO_MESSAGE;
-    return this.frontOf(messageGroup) === position;
+    return this.headOf(messageGroup) === position;
   }
 
   /** The turn of a message in a queue with fair turns. The lowest one is next. */
   turnAt(position: number): number {
     if (!this.isFair) return 0;
-    const { storage, slot } = this.#placeOf(position);
+    const { storage, slot } = this.#slotOf(position);
     const messageGroup = storage.messageGroupOf(slot);
     if (messageGroup === 0) return storage.turns?.[slot] ?? 0;
-    const front = this.frontOf(messageGroup);
+    const head = this.headOf(messageGroup);
     // The last message of its group is about to leave.
-    if (front === undefined) return 0;
-    const { storage: first, slot: at } = this.#placeOf(front);
+    if (head === undefined) return 0;
+    const { storage: first, slot: at } = this.#slotOf(head);
     return first.turns?.[at] ?? 0;
   }
 
@@ -218,8 +218,8 @@ export class TurnList extends GroupedList {
     return this.isFair ? new ReadyByTurn({ isReady, turnAt: at => this.turnAt(at) }) : super.newReservedOrder(isReady);
   }
 
-  override get frontExpiryMs(): number {
-    return this.isRegrouping || this.ready === 0 || this.firstReady < 0 ? NEVER : super.frontExpiryMs;
+  override get headExpiryMs(): number {
+    return this.isRegrouping || this.ready === 0 || this.firstReady < 0 ? NEVER : super.headExpiryMs;
   }
 
   override get overtakes(): boolean {
@@ -248,7 +248,7 @@ export class TurnList extends GroupedList {
 
   #isWaiting(position: number): boolean {
     if (!this.#isInLine(position)) return false;
-    const { storage, slot } = this.#placeOf(position);
+    const { storage, slot } = this.#slotOf(position);
     const state = storage.states[slot];
     return state === ReferenceState.ready || state! >= ReferenceState.behind;
   }
@@ -261,12 +261,12 @@ export class TurnList extends GroupedList {
 
   /** The next message of the group; `NO_NEIGHBOUR`: there is none. */
   #nextInGroup({ messageGroup }: MessageGroupTurn, position: number): number {
-    const { storage, slot } = this.#placeOf(position);
+    const { storage, slot } = this.#slotOf(position);
     const next = storage.messageGroups!.next.at(slot);
-    return next === this.frontOf(messageGroup) || next >= this.regroupFrom ? NO_NEIGHBOUR : next;
+    return next === this.headOf(messageGroup) || next >= this.regroupFrom ? NO_NEIGHBOUR : next;
   }
 
-  #placeOf(position: number): { readonly storage: NonNullable<ReferenceChunk['storage']>; readonly slot: number } {
+  #slotOf(position: number): { readonly storage: NonNullable<ReferenceChunk['storage']>; readonly slot: number } {
     const chunk = this.chunkOfHeld(position);
     return { storage: chunk.storage!, slot: chunk.slotOf(position) };
   }

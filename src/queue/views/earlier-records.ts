@@ -16,8 +16,8 @@ export function earlierRecords(state: ShardState, queueId: QueueId, id: Digest):
   const hasEnded = !isLiving(status) && tracking.living.find(id) === NOT_FOUND;
   const retries = publishedRetries(state, queue!, id, hasEnded);
   const ownAttempts = retries ? retries.failed.length - retries.ends : failedAttempts(state, queueId, id).length;
-  const ends = tracking.ends.places(id, state.timeMs, config.track);
-  const attempts = tracking.attempts?.places(id, state.timeMs, { ...config.track, idsMax: ATTEMPTS_MAX }) ?? [];
+  const ends = tracking.ends.entriesOf(id, state.timeMs, config.track);
+  const attempts = tracking.attempts?.entriesOf(id, state.timeMs, { ...config.track, idsMax: ATTEMPTS_MAX }) ?? [];
   return {
     attempts: part(attempts, ownAttempts, ATTEMPTS_SHOWN_MAX).map(attemptAt),
     ends: part(ends, (hasEnded ? 1 : 0) + (retries?.ends ?? 0), EARLIER_ENDS_SHOWN_MAX).map(({ page, slot }) => {

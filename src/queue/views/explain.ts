@@ -6,9 +6,9 @@ import { nextPosition } from '../rules/delivering/delivery.ts';
 import {
   blockedReasonOf,
   breakerWait,
+  consumerWait,
   KINDS,
   type QueueWait,
-  takerWait,
   type Wait,
   waitFor,
 } from '../rules/delivering/gate.ts';
@@ -99,7 +99,7 @@ function idleReason(state: ShardState, queue: QueueState, consumer: QueueConsume
   if (isHalfOpen(queue, consumer)) return 'trials';
   if (consumer.isReader) return nextPosition(queue, consumer) < messages.tail ? 'next' : 'none';
   const kinds = KINDS.filter(kind => messages[kind] > 0);
-  const kind = kinds.find(one => takerWait(state, queue, consumer, one) === undefined) ?? kinds[0];
+  const kind = kinds.find(one => consumerWait(state, queue, consumer, one) === undefined) ?? kinds[0];
   if (kind !== undefined) return waitFor(state, queue, consumer, kind) ?? permitWait(queue) ?? 'next';
   return consumersInOrder(queue).some(({ priority }) => priority > consumer.priority) ? 'priority' : 'none';
 }
@@ -130,14 +130,14 @@ function whyBehind(queue: QueueState): Omit<WaitingMessages, 'messages'> {
   if (queue.isFollower(chunk.positionAt(slot))) return { reason: 'same-id' };
   const messageGroup = chunk.storage!.messageGroupOf(slot);
   if (hasGroup(grouped?.heldGroups, messageGroup)) return { reason: 'moving' };
-  const front = grouped!.frontOf(messageGroup)!;
-  const first = messages.chunkOfHeld(front);
-  const at = first.slotOf(front);
+  const head = grouped!.headOf(messageGroup)!;
+  const first = messages.chunkOfHeld(head);
+  const at = first.slotOf(head);
   if (first.storage!.isOnHold(at)) return { reason: 'group-on-hold' };
   const state = first.storage!.states[at];
   if (state === ReferenceState.delayed || state === ReferenceState.paced)
     return { reason: 'group-pause', untilMs: first.storage!.dueMs(at) };
-  return { reason: 'group', holder: [...(consumers?.values() ?? [])].find(one => one.unsettled.holds(front))?.address };
+  return { reason: 'group', holder: [...(consumers?.values() ?? [])].find(one => one.unsettled.holds(head))?.address };
 }
 
 function firstBehind(chunks: Iterable<ReferenceChunk>, current: number) {

@@ -74,9 +74,9 @@ export function* longestMessageGroups(
     if (isOut) length.out++;
   });
   const longest = [...lengths].sort(([, a], [, b]) => b.messages - a.messages).slice(0, max);
-  const fronts = longest.map(([messageGroup]) => grouped.frontOf(messageGroup));
-  const holders = yield* findHolders(queue, new Set(fronts));
-  const rows = fronts.flatMap((position, i) => {
+  const heads = longest.map(([messageGroup]) => grouped.headOf(messageGroup));
+  const holders = yield* findHolders(queue, new Set(heads));
+  const rows = heads.flatMap((position, i) => {
     // The last message of the group has left in the meantime.
     if (position === undefined) return [];
     const [messageGroup, { messages, out }] = longest[i]!;

@@ -37,20 +37,20 @@ export function runnableJobs(queue: QueueState, facts: RunnableFacts): number | 
   if (config.singleActive || queue.exclusiveConsumer !== undefined) return Math.max(1, running);
   return Math.max(
     1,
-    running + Math.min(waiting, roomOfRate(queue, running, facts), roomOfLimit(queue, running, facts)),
+    running + Math.min(waiting, capacityOfRate(queue, running, facts), capacityOfLimit(queue, running, facts)),
   );
 }
 
 const stepAbove = (running: number): number => Math.floor(running * TOLERANCE) + 1;
 
-function roomOfRate({ pace, config: { rate } }: QueueState, running: number, { timeMs }: RunnableFacts): number {
+function capacityOfRate({ pace, config: { rate } }: QueueState, running: number, { timeMs }: RunnableFacts): number {
   if (pace === undefined || rate === undefined) return Number.POSITIVE_INFINITY;
   const allowed = Math.floor((timeMs() - pace.goMs(rate)) / stepMsOf(rate.perSecond)) + 1;
   // More than a burst means that a delivery was missed for lack of a worker.
   return allowed > rate.burst ? Math.max(rate.burst, stepAbove(running)) : Math.max(0, allowed);
 }
 
-function roomOfLimit({ permits, config }: QueueState, running: number, { atOnce }: RunnableFacts): number {
+function capacityOfLimit({ permits, config }: QueueState, running: number, { atOnce }: RunnableFacts): number {
   if (permits === undefined) return Number.POSITIVE_INFINITY;
   if (permits.wish !== Wish.none) return 0;
   const max = atOnce(config.vhost, config.sharedLimit!) ?? Number.POSITIVE_INFINITY;

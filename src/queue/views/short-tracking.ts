@@ -9,7 +9,7 @@ export function* shortTracking({ queues, histories, timeMs }: ShardState): Gener
     if (track === undefined || tracking === undefined) continue;
     const results = histories.get(resultsId(id));
     const isFull = results !== undefined && results.messages.ready >= track.idsMax;
-    const resultsSinceMs = isFull ? results.messages.frontExpiryMs - track.ms : 0;
+    const resultsSinceMs = isFull ? results.messages.headExpiryMs - track.ms : 0;
     const sinceMs = Math.max(resultsSinceMs, tracking.ends.knownSinceMs(timeMs, track) ?? 0);
     if (sinceMs > 0)
       yield { vhost, name, wantedMs: track.ms, idsMax: track.idsMax, knownMs: Math.max(0, timeMs - sinceMs) };

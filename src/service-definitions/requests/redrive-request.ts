@@ -1,4 +1,4 @@
-import type { WritableJobQueues } from '../../broker/access/job-queue-ways.ts';
+import type { WritableJobQueues } from '../../broker/access/job-queue-routes.ts';
 import type { MessageSearch } from '../../broker/operators/message-search.ts';
 import type { MessagePosition } from '../../broker/operators/partition-positions.ts';
 

@@ -1,4 +1,4 @@
-import type { AskLeader } from '../../broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../broker/operators/leader-queries.ts';
 import type { LinkRow } from '../../broker/operators/link-row.ts';
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import type { BindingRecord, ExchangeRecord, QueueRecord } from '../../broker/records/topology-records.ts';

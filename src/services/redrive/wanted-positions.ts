@@ -1,4 +1,4 @@
-import type { Asked } from '../../broker/operators/leader-questions.ts';
+import type { Asked } from '../../broker/operators/leader-queries.ts';
 import { type Doubt, searchIn } from '../../broker/operators/message-search.ts';
 import type { MessagePosition } from '../../broker/operators/partition-positions.ts';
 import type { FoundPage, SearchRequest } from '../../broker/operators/queued-message.ts';

@@ -1,6 +1,6 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
 import { streamOrHistoryOf } from '../../broker/operators/kept-stream.ts';
-import type { AskLeader } from '../../broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../broker/operators/leader-queries.ts';
 import { replayedJob } from '../../broker/operators/replayed-job.ts';
 import { noRoomIn, storeAgain } from '../../broker/operators/store-again.ts';
 import type { HoldReason, InternalBroker } from '../../broker/port/broker.ts';

@@ -1,5 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { AskLeader } from '../../broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../broker/operators/leader-queries.ts';
 import type { TaskRow } from '../../broker/operators/task-row.ts';
 import { type Clock, DELAY_MAX_MS, pause } from '../../lib/clock.ts';
 import {

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { ClientListener } from '../../../src/node/listeners/client-listener.ts';
-import { connectionRoom } from './connection-room.ts';
+import { connectionRoom } from './connection-slots.ts';
 
 /** Opens a port for clients of this server, until the test is over. */
 export async function listen(

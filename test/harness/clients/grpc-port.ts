@@ -6,7 +6,7 @@ import { GrpcServer } from '../../../src/protocols/grpc/grpc-server.ts';
 import type { UploadBudget } from '../../../src/protocols/socket/upload-budget.ts';
 import { MemoryBroker } from '../broker/memory-broker.ts';
 import { listen } from './client-port.ts';
-import { connectionRoom } from './connection-room.ts';
+import { connectionRoom } from './connection-slots.ts';
 import { GrpcTestClient, loginMetadata, type StreamCall } from './grpc-client.ts';
 import { operatorApi } from './operator-api.ts';
 import { propertyCodec } from './property-codec.ts';

@@ -109,7 +109,7 @@ export class ShardRunner {
         return driver.lead(out => {
           if (step.do === 'letters-done')
             writeCommand(out, { kind: 'letters-done', queue: box.queue, how: step.how, numbers });
-          else writeCommand(out, { kind: 'letters-aside', queue: box.queue, way: step.way, numbers });
+          else writeCommand(out, { kind: 'letters-aside', queue: box.queue, cause: step.way, numbers });
         });
       }
       case 'delivered-late': {

@@ -18,27 +18,29 @@ const REGROUPING = { file: GATE, find: "if (queue.isRegrouping) return 'regroupi
 
 /** Each check of the gate, and each record of a delivery, is left out. */
 export const GATE_MUTANTS: readonly Mutant[] = [
-  without('ignores-prefetch', 'a consumer gets jobs that it has no room for', 'taker.wait', { replace: 'undefined' }),
+  without('ignores-prefetch', 'a consumer gets jobs that it has no room for', 'consumer.wait', {
+    replace: 'undefined',
+  }),
   without(
     'getter-not-alone',
     'a worker that polls gets other jobs during the last attempt of a suspect',
-    'taker.isAlone',
+    'consumer.isAlone',
   ),
-  without('ignores-probes', 'a failing worker gets more than probes', '!isFree && isHalfOpen(queue, taker)'),
-  without('ignores-stop', 'a stopped release gets jobs', 'isStopped(queue, taker)'),
-  without('ignores-share', 'a new release gets all jobs', 'isAboveCanaryShare(state, queue, taker, need)'),
+  without('ignores-probes', 'a failing worker gets more than probes', '!isFree && isHalfOpen(queue, consumer)'),
+  without('ignores-stop', 'a stopped release gets jobs', 'isStopped(queue, consumer)'),
+  without('ignores-share', 'a new release gets all jobs', 'isAboveCanaryShare(state, queue, consumer, need)'),
   without(
     'kept-jobs-ignore-share',
     'a new release gets all suspects, and all jobs that need a release',
-    'isLeftToOthers(state, queue, taker, kind, isProbe, need)',
+    'isLeftToOthers(state, queue, consumer, kind, isProbe, need)',
   ),
-  without('ignores-need', 'a job reaches a worker of an earlier release', 'taker.release, need =>', {
+  without('ignores-need', 'a job reaches a worker of an earlier release', 'consumer.release, need =>', {
     replace: '[9, 9, 9, 9], need =>',
   }),
   without(
     'suspect-for-busy-worker',
     'a worker that has a suspect gets another one',
-    '!failureRulesOf(state).isFreeForSuspect(taker)',
+    '!failureRulesOf(state).isFreeForSuspect(consumer)',
   ),
   without('ignores-moved-groups', 'a job overtakes those of its group in the former shard', 'queue.isShut'),
   without('ignores-moved-consumers', 'a moved queue does not wait for its consumers', 'queue.waitsUntilMs > WAIT_OVER'),
@@ -108,11 +110,11 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   without(
     'probe-not-recorded',
     'a probe does not begin a pause',
-    'failureRulesOf(state).probeDelivered(state, queue, taker, position)',
+    'failureRulesOf(state).probeDelivered(state, queue, consumer, position)',
   ),
   without(
     'share-not-recorded',
     'the jobs of a release do not count for its share',
-    'countCanaryDelivery(queue.canary, taker)',
+    'countCanaryDelivery(queue.canary, consumer)',
   ),
 ];

@@ -6,8 +6,8 @@ export const GROUP_MUTANTS: readonly Mutant[] = [
     name: 'group-out-twice',
     breaks: 'of one group one message is out at a time',
     file: 'src/queue/rules/waiting/waiting.ts',
-    find: '  return grouped.isFront(chunk, i) ?',
-    replace: '  return grouped.isFront(chunk, i) || i % 5 === 4 ?',
+    find: '  return grouped.isHead(chunk, i) ?',
+    replace: '  return grouped.isHead(chunk, i) || i % 5 === 4 ?',
     runsMax: 400,
   },
   {

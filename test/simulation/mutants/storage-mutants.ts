@@ -55,7 +55,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     name: 'pages-of-two-indexes',
     breaks: 'a page that changes while a checkpoint is cut goes into it as it is afterwards (R14)',
     file: 'src/queue/pages/checkpoint-pages.ts',
-    find: 'if ((page.marks & PENDING_CHANGES) !== 0) this.#changes?.capture(page, past);',
+    find: 'if ((page.flags & PENDING_CHANGES) !== 0) this.#changes?.capture(page, past);',
     replace: '',
     runsMax: 30,
   },

@@ -31,11 +31,11 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
     name: 'apply-reads-the-process',
     breaks: 'the result of an entry depends on what this process did before (R21)',
     file: 'src/queue/state/consumer-rings.ts',
-    find: '  const front = rings.ringFront;\n',
+    find: '  const head = rings.ringHead;\n',
     replace:
       '  const counted = globalThis as { applied?: number };\n  counted.applied = (counted.applied ?? 0) + 1;\n' +
-      '  if (rings.ringFront && counted.applied % 3 === 0) rings.ringFront = rings.ringFront.ringNext!;\n' +
-      '  const front = rings.ringFront;\n',
+      '  if (rings.ringHead && counted.applied % 3 === 0) rings.ringHead = rings.ringHead.ringNext!;\n' +
+      '  const head = rings.ringHead;\n',
     runsMax: 300,
   },
   {
@@ -107,8 +107,8 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
     name: 'priority-ignored',
     breaks: 'consumers are served in turn whatever their priorities are',
     file: 'src/queue/state/consumer-rings.ts',
-    find: 'else if (front.priority === consumer.priority) linkBehind(front, consumer);',
-    replace: 'else if (front !== consumer) linkBehind(front, consumer);',
+    find: 'else if (head.priority === consumer.priority) linkBehind(head, consumer);',
+    replace: 'else if (head !== consumer) linkBehind(head, consumer);',
     runsMax: 300,
   },
   {

@@ -36,7 +36,7 @@ it('after a restore, a deferred message lets its group go on, and one that waits
   await publish('payment', 'two');
 
   const stored = new StoredMessages({
-    questions: { ask: askAt(cluster, 'node-0') } as never,
+    queries: { ask: askAt(cluster, 'node-0') } as never,
     gateway: client.gateway,
     clock,
   });

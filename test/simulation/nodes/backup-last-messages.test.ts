@@ -32,8 +32,8 @@ it.each(['before the backup', 'while the backup reads less urgent messages'])(
     if (isEarly) await change('last', 9);
     for (const other of others) await change(other, 5, other);
     const { clock } = cluster.node('node-0');
-    const questions = { ask: askAt(cluster, 'node-0'), homes: () => [], shards: () => [] };
-    const stored = new StoredMessages({ questions: questions as never, gateway: client.gateway, clock });
+    const queries = { ask: askAt(cluster, 'node-0'), homes: () => [], shards: () => [] };
+    const stored = new StoredMessages({ queries: queries as never, gateway: client.gateway, clock });
     const storer = stored.storer();
     const placeOf = (queue: string) => ({ vhost: DEFAULT_VHOST, queue, exchange: undefined });
     const pages = stored.read(placeOf('changes'));

@@ -6,9 +6,9 @@ import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import { askAt } from './task-controllers.ts';
 
 function storedAt(cluster: ShellCluster, { gateway }: ShellClient): StoredMessages {
-  const questions = { ask: askAt(cluster, 'node-0'), homes: () => [], shards: () => [] };
+  const queries = { ask: askAt(cluster, 'node-0'), homes: () => [], shards: () => [] };
   const { clock } = cluster.node('node-0');
-  return new StoredMessages({ questions: questions as never, gateway, clock });
+  return new StoredMessages({ queries: queries as never, gateway, clock });
 }
 
 it('a queue in the memory of a node that is killed during a backup counts as deleted', async () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { LogIndex } from '../../../src/lib/ids.ts';
-import { HASH_MARK_ENTRIES } from '../../../src/queue/commands/limits.ts';
+import { HASH_SAMPLE_ENTRIES } from '../../../src/queue/commands/limits.ts';
 import { checkInvariants } from '../../harness/queue/invariants.ts';
 import { shardOverview } from '../../harness/queue/shard-views.ts';
 import { ShellCluster } from './shell-cluster.ts';
@@ -30,7 +30,7 @@ it('fills a replica again that differs from the others, and loses nothing when t
   await cluster.world.until('it is confirmed', () => publisher.unanswered === 0);
   await cluster.world.run(100);
   breakNextApply(cluster.node(faulty), 'q', cluster);
-  const sent = numbered('m', HASH_MARK_ENTRIES + 50);
+  const sent = numbered('m', HASH_SAMPLE_ENTRIES + 50);
   for (const body of sent) {
     publisher.publish('q', body);
     await cluster.world.until('it is confirmed', () => publisher.unanswered === 0);
@@ -86,7 +86,7 @@ it('has a leader hand over and be filled again when both others differ from it',
     ),
   );
   const sender = await cluster.client(cluster.names.find(name => name !== other)!);
-  const sent = numbered('m', HASH_MARK_ENTRIES + 50);
+  const sent = numbered('m', HASH_SAMPLE_ENTRIES + 50);
   for (const body of sent) {
     sender.publish('q', body);
     await cluster.world.until('it is confirmed', () => sender.unanswered === 0);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
-import { encodeCut } from '../../../src/cluster/node-session/history-room.ts';
+import { encodeCut } from '../../../src/cluster/node-session/history-capacity.ts';
 import { historyId } from '../../../src/queue/commands/histories.ts';
 import { FrameKind } from '../../../src/replication/transport/frames.ts';
 import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';

@@ -21,7 +21,7 @@ async function readerAt(cluster: ShellCluster, name: string) {
   for (const node of cluster.running()) if (node.cluster !== undefined) askAt(cluster, node.name);
   const client = await cluster.client(name);
   const { gateway, node } = client;
-  const deps = { gateway, clock: node.clock, questions: { ask: askAt(cluster, name) } };
+  const deps = { gateway, clock: node.clock, queries: { ask: askAt(cluster, name) } };
   const results = new KeptResults(deps);
   const queue = () => gateway.topology.queue('/', 'q')!;
   const state = async (id: string, queues = [queue()]) => {

@@ -74,8 +74,8 @@ async function backUp(cluster: ShellCluster, client: ShellClient) {
   const { clock, cluster: node } = cluster.node(WORKER);
   const shards = () => node!.replicas.metadata.machine.shards.list().map(({ group }) => group);
   const asks = new Map(cluster.names.map(name => [name, askAt(cluster, name)]));
-  const questions = { ask: asks.get(WORKER), homes: () => [], shards };
-  const stored = new StoredMessages({ questions: questions as never, gateway: client.gateway, clock });
+  const queries = { ask: asks.get(WORKER), homes: () => [], shards };
+  const stored = new StoredMessages({ queries: queries as never, gateway: client.gateway, clock });
   const { value: page } = await client.answer('a page', stored.read(placeOf('source')).next());
   return { pieces: page.value as readonly StoredPiece[], storer: stored.storer() };
 }

@@ -121,7 +121,7 @@ export const LOSSES = {
     async cut(cluster) {
       const place = { vhost: '/', queue: QUEUE, exchange: undefined };
       const messagesOf = ({ gateway, node }: ShellClient) =>
-        new StoredMessages({ questions: { ask: askAt(cluster, node.name) } as never, gateway, clock: node.clock });
+        new StoredMessages({ queries: { ask: askAt(cluster, node.name) } as never, gateway, clock: node.clock });
       const before = await cluster.client('node-0');
       const { value: page } = await before.answer('the backup', messagesOf(before).read(place).next());
       return async wait => {

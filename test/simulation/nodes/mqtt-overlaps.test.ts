@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { MqttServer } from '../../../src/protocols/mqtt/mqtt-server.ts';
 import { sessionName } from '../../../src/protocols/mqtt/subscriptions/session-queue.ts';
-import { connectionRoom } from '../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../harness/clients/connection-slots.ts';
 import { CONNECT } from '../../harness/clients/mqtt-client.ts';
 import { seeds } from '../../harness/runs.ts';
 import { ShellCluster } from './shell-cluster.ts';

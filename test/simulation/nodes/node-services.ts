@@ -17,7 +17,7 @@ export function startServices(shell: ShellCluster, name: string) {
     clock,
     // A node that has lost its lease still runs its services.
     gateway: () => {
-      // From here on, the node answers the questions of others.
+      // From here on, the node answers the queries of others.
       if (node.cluster !== undefined) ask ??= askAt(shell, name);
       hasBeenReady ||= node.isReady;
       return hasBeenReady ? node.cluster!.nodeSession : undefined;
@@ -45,7 +45,7 @@ export function startServices(shell: ShellCluster, name: string) {
     job: newTaskController({
       ...kept,
       isSuspended: () => node.cluster?.standbys.clients.areSuspended === true,
-      ask: (...question) => ask!(...question),
+      ask: (...query) => ask!(...query),
     }),
   };
 }

@@ -395,7 +395,7 @@ it.each([1, 2, 5])(
     expect(await publishTo('q', 30)).toHaveLength(30);
     const { clock } = cluster.node('node-0');
     const [ask] = cluster.names.map(name => askAt(cluster, name));
-    const stored = new StoredMessages({ questions: { ask } as never, gateway: client.gateway, clock });
+    const stored = new StoredMessages({ queries: { ask } as never, gateway: client.gateway, clock });
     const placeOf = (queue: string) => ({ vhost: '/', queue, exchange: undefined });
     const pages = stored.readIds(placeOf('q'));
     for (let read = 1; ; read++) {

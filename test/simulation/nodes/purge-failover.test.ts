@@ -16,7 +16,7 @@ it.each([1, 2, 3])('a purge that meets a failover leaves no parked message (%i)'
   const [operator, worker] = await Promise.all(
     shell.names.filter(name => name !== leader.name).map(name => shell.client(name)),
   );
-  const { lists } = watched.nodes[shell.names.indexOf(operator!.node.name)]!.questions;
+  const { lists } = watched.nodes[shell.names.indexOf(operator!.node.name)]!.queries;
   operator!.node.giveBackElsewhere = queue => lists.giveBack(queue);
 
   const held: Received[] = [];

@@ -226,7 +226,7 @@ it('a backup has all messages of a moved queue whose new shard has started empty
   await scene.loseShard();
   for (let i = 0; i < 8; i++) await scene.publish('new');
   const ask = cluster.names.map(name => askAt(cluster, name))[cluster.names.indexOf(client.node.name)]!;
-  const stored = new StoredMessages({ questions: { ask } as never, gateway: client.gateway, clock: client.node.clock });
+  const stored = new StoredMessages({ queries: { ask } as never, gateway: client.gateway, clock: client.node.clock });
   const bodies: string[] = [];
   const backUp = async (): Promise<void> => {
     for await (const page of stored.read({ vhost: '/', queue: 'q', exchange: undefined }))

@@ -33,7 +33,7 @@ async function work(scene: Scene): Promise<Received> {
   await shell.world.run(2_000);
   for (const how of ['settle', 'discard'] as const) client.settle((await client.get('q')) as Received, how);
   const running = (await client.get('q')) as Received;
-  const deps = { gateway: client.gateway, clock: client.node.clock, questions: { ask: askAt(shell, 'node-0') } };
+  const deps = { gateway: client.gateway, clock: client.node.clock, queries: { ask: askAt(shell, 'node-0') } };
   await scene.done(jobStates(deps, [scene.recordOf('q')], 'cancelled', true));
   const task = await scene.done(
     watched.management.redrives.delete({ vhost, queue: 'q', user: 'guest', search: { text: 'purged' } }),

@@ -17,14 +17,14 @@ const FREEZES: Record<string, (scene: Scene) => Promise<void>> = {
   [`delivery from queue forgotten ${NO_PROGRESS}`]: async scene => {
     await scene.queue('forgotten');
     await scene.worker('forgotten');
-    await scene.damage('forgotten', queue => leaveRing(queue, queue.ringFront!));
+    await scene.damage('forgotten', queue => leaveRing(queue, queue.ringHead!));
     await scene.publish('forgotten', 3);
   },
   [`delivery from queue creditless ${NO_PROGRESS}`]: async scene => {
     await scene.queue('creditless');
     await scene.worker('creditless');
     await scene.damage('creditless', queue => {
-      queue.ringFront!.deliverThrough = 0;
+      queue.ringHead!.deliverThrough = 0;
     });
     await scene.publish('creditless', 3);
   },

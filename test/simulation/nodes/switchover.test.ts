@@ -82,7 +82,7 @@ describe('a switchover', () => {
     cluster.start('node-1');
     expect(await world.answer('the command', first)).toMatchObject(refusedWith('has not answered'));
     const second = operator.planned('node-0');
-    // The command asks at fixed intervals, and one question must arrive during the transfer.
+    // The command asks at fixed intervals, and one query must arrive during the transfer.
     await world.run(1_000 + lateMs);
     cluster.start(SITE);
     expect(await world.answer('the command', second)).toMatchObject({ ok: true });

@@ -1,7 +1,7 @@
 import { askLeader } from '../../../src/admin/collect/ask-leader.ts';
 import { Holders } from '../../../src/admin/collect/holders.ts';
 import { leaderAnswers } from '../../../src/admin/collect/leader-answers.ts';
-import type { AskLeader } from '../../../src/broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../../src/broker/operators/leader-queries.ts';
 import { DEFAULT_VHOST } from '../../../src/broker/port/names.ts';
 import { type TaskEnd, taskOf } from '../../../src/service-definitions/task.ts';
 import { newTaskController, type TaskController } from '../../../src/services/task-controller.ts';

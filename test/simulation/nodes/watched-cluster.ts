@@ -1,10 +1,10 @@
-import { clusterQuestions } from '../../../src/admin/collect/cluster-questions.ts';
+import { clusterQueries } from '../../../src/admin/collect/cluster-queries.ts';
 import { StatusCollector } from '../../../src/admin/collect/cluster-status.ts';
 import { FailingJobs } from '../../../src/admin/collect/failing-jobs.ts';
 import { Holders } from '../../../src/admin/collect/holders.ts';
 import { newStallWatch } from '../../../src/admin/collect/stall-watch.ts';
 import { Management, type ManagementDependencies } from '../../../src/admin/management.ts';
-import type { RunningRows } from '../../../src/admin/rows/cluster-questions.ts';
+import type { RunningRows } from '../../../src/admin/rows/cluster-queries.ts';
 import type { NodeFacts } from '../../../src/broker/operators/node-facts.ts';
 import { STALLED } from '../../../src/broker/operators/problem.ts';
 import { newScheduleController } from '../../../src/services/schedules/schedule-controller.ts';
@@ -68,7 +68,7 @@ export function equip({ world }: ShellCluster, node: ShellNode, reported = NO_RO
   const tasks = newTaskController({
     ...kept,
     isSuspended: () => cluster.standbys.clients.areSuspended,
-    ask: (...question) => questions.ask(...question),
+    ask: (...query) => queries.ask(...query),
   });
   const shovels = newShovelController({
     ...kept,
@@ -103,12 +103,12 @@ export function equip({ world }: ShellCluster, node: ShellNode, reported = NO_RO
     wallMs: () => clock.wallMs(),
     monotonicMs: () => clock.monotonicMs(),
   });
-  const questions = clusterQuestions(cluster, { clients, clock, holders, nextTurn, status, work });
+  const queries = clusterQueries(cluster, { clients, clock, holders, nextTurn, status, work });
   let lastTask = 0;
   const used: Partial<ManagementDependencies> = {
     audit: noAudit(),
     gateway: cluster.nodeSession!,
-    questions,
+    queries,
     clock,
     nextTurn,
     agreedMs: () => cluster.members.wallMs(),
@@ -119,8 +119,8 @@ export function equip({ world }: ShellCluster, node: ShellNode, reported = NO_RO
   };
   const management = new Management(used as ManagementDependencies);
   const logger = { ...SILENT, error: (_: object, text: string) => void logged.push(text) };
-  const jobs = new FailingJobs(cluster, { questions, nextTurn });
-  const stalls = newStallWatch(cluster, jobs, { questions, nextTurn, clock, logger, management: () => management });
+  const jobs = new FailingJobs(cluster, { queries, nextTurn });
+  const stalls = newStallWatch(cluster, jobs, { queries, nextTurn, clock, logger, management: () => management });
   stalls.start();
-  return { cluster, questions, management, status, schedules, shovels, tasks };
+  return { cluster, queries, management, status, schedules, shovels, tasks };
 }

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert } from '../../../src/lib/assert.ts';
 import { groupId, type LogIndex } from '../../../src/lib/ids.ts';
-import type { HashMark } from '../../../src/queue/pages/running-hash.ts';
+import type { HashSample } from '../../../src/queue/pages/running-hash.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { type Entry, type EntryId, EntryKind } from '../../../src/raft/messages.ts';
 import { readManifest } from '../../../src/storage/checkpoints/checkpoint-codec.ts';
@@ -22,7 +22,7 @@ const SHARD = groupId(1);
 export interface ExpectedState {
   readonly lastIndex: LogIndex;
   /** The machine's running hash over its decisions (R22). */
-  readonly mark: HashMark;
+  readonly mark: HashSample;
   readonly overview: ShardOverview;
 }
 
@@ -83,6 +83,6 @@ export function restoreRecorded(pairs: RecordedPairs): { readonly machine: Shard
 }
 
 export function stateOf(machine: ShardMachine, lastIndex: LogIndex): ExpectedState {
-  assert(machine.latestMark !== undefined, 'the log is too short to have a mark');
-  return { lastIndex, mark: machine.latestMark, overview: shardOverview(machine) };
+  assert(machine.latestHashSample !== undefined, 'the log is too short to have a mark');
+  return { lastIndex, mark: machine.latestHashSample, overview: shardOverview(machine) };
 }

@@ -1,4 +1,4 @@
-import { encodeCut, HistoryRoom } from '../../../src/cluster/node-session/history-room.ts';
+import { encodeCut, HistoryCapacity } from '../../../src/cluster/node-session/history-capacity.ts';
 import { assert } from '../../../src/lib/assert.ts';
 import type { GroupId, LogIndex, NodeId } from '../../../src/lib/ids.ts';
 import type { Random } from '../../../src/lib/random.ts';
@@ -388,7 +388,7 @@ export class SimNode extends SimProcess {
       monotonicMs: () => this.monotonicMs,
     };
     const sweep = new StragglerSweep(options, deps);
-    const room = new HistoryRoom(
+    const room = new HistoryCapacity(
       { segmentBytes: HISTORY_BYTES_MIN },
       {
         ...deps,

@@ -1,4 +1,4 @@
-import { decodeCut } from '../../../src/cluster/node-session/history-room.ts';
+import { decodeCut } from '../../../src/cluster/node-session/history-capacity.ts';
 import { RemoteShardLink } from '../../../src/cluster/shard/remote-shard.ts';
 import { addLiveBodies, ReplicatedShard } from '../../../src/cluster/shard/replicated-shard.ts';
 import { decodeAttach, decodeFetch } from '../../../src/cluster/shard/shard-frames.ts';

@@ -233,7 +233,7 @@ describe('an exchange of type x-delayed-message', () => {
     await bind('q', 'later');
     for (const delay of [300, 100, 200, 100]) publish('later', delay);
     await gateway.settle();
-    const delays = new Delays({ gateway, questions: { delayed: async () => NO_PAGE, shards: () => [groupId(1)] } });
+    const delays = new Delays({ gateway, queries: { delayed: async () => NO_PAGE, shards: () => [groupId(1)] } });
     const queue = delayQueueId(gateway.topology.exchange('/', 'later')!.record.id, groupId(1));
     const { messages, next } = gateway
       .machine('shard')

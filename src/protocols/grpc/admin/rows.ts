@@ -1,7 +1,7 @@
 import { create, type MessageInitShape, ScalarType } from '@bufbuild/protobuf';
 import { connectionId } from '../../../admin/lists/connection-id.ts';
 import type { PolicyWords } from '../../../admin/parameters/parameter-administration.ts';
-import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
+import type { QueueRow } from '../../../admin/rows/cluster-queries.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../../admin/rows/queue-numbers.ts';
 import type { MemberRow } from '../../../broker/operators/member-row.ts';
 import type { QueueNumbers } from '../../../broker/operators/queue-statistics.ts';

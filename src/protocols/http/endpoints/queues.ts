@@ -1,6 +1,6 @@
 import { connectionId } from '../../../admin/lists/connection-id.ts';
 import { bindingRowsOfQueue } from '../../../admin/lists/topology-rows.ts';
-import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
+import type { QueueRow } from '../../../admin/rows/cluster-queries.ts';
 import { PARTITIONS_MAX } from '../../../broker/arguments/own-queue-arguments.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import { deleteAsShown, purgeAsShown } from '../../../broker/operators/shown-queues.ts';

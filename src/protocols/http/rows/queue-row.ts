@@ -1,6 +1,6 @@
 import { connectionId } from '../../../admin/lists/connection-id.ts';
 import type { ParameterAdministration } from '../../../admin/parameters/parameter-administration.ts';
-import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
+import type { QueueRow } from '../../../admin/rows/cluster-queries.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../../admin/rows/queue-numbers.ts';
 import type { QueueNumbers, QueueStatistics } from '../../../broker/operators/queue-statistics.ts';
 import { declaredArguments } from '../../../broker/records/topology-records.ts';

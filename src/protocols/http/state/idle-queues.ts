@@ -1,4 +1,4 @@
-import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
+import type { QueueRow } from '../../../admin/rows/cluster-queries.ts';
 import { QUEUE_NUMBER_NAMES } from '../../../admin/rows/queue-numbers.ts';
 import type { QueueStatistics } from '../../../broker/operators/queue-statistics.ts';
 import type { QueueId } from '../../../lib/ids.ts';

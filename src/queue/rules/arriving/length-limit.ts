@@ -5,7 +5,7 @@ import type { LengthLimit } from '../../commands/queue-config.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { earlierNextToDrop } from '../earlier/earlier-length-limit.ts';
-import { giveUpReady, lacksRoomForDeadLetters } from '../leaving/give-up.ts';
+import { giveUpReady, isFullOfDeadLetters } from '../leaving/give-up.ts';
 import { wake, wakeFirst } from '../waiting/delayed-messages.ts';
 import { countedBytes, countedMessages } from './surplus.ts';
 
@@ -30,7 +30,7 @@ export function dropSurplus(state: ShardState, queue: QueueState): boolean {
   const { length, deadLetter } = queue.config;
   if (length === undefined || length.overflow !== 'drop-head') return true;
   while (exceedsLimit(queue, length, -(queue.totals?.surplus ?? 0), -(queue.totals?.surplusBytes ?? 0))) {
-    if (state.version >= VERSIONS.liveSettings && deadLetter !== undefined && lacksRoomForDeadLetters(state, queue))
+    if (state.version >= VERSIONS.liveSettings && deadLetter !== undefined && isFullOfDeadLetters(state, queue))
       return true;
     if (state.expiriesLeft === 0) {
       reached('shard.surplus-left-over');

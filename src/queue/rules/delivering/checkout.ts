@@ -19,11 +19,11 @@ import {
   admit,
   awaitsUnseen,
   blockedReasonOf,
+  consumerWait,
   deliverAdmitted,
   isLeftToOthers,
   KINDS,
   kindFor,
-  takerWait,
 } from './gate.ts';
 import { isLeftOver, updatePermitWish } from './permits.ts';
 
@@ -110,14 +110,14 @@ function checkout(state: ShardState, queue: QueueState): boolean {
   // Expired messages leave before surplus ones, also while the queue is paused.
   for (;;) {
     const isReady = hasReady(state, queue);
-    const consumer = (isReady ? nextInOrder(state, queue) : undefined) ?? takerOfReserved(state, queue);
+    const consumer = (isReady ? nextInOrder(state, queue) : undefined) ?? consumerForReserved(state, queue);
     if (!isReady && !consumer) break;
     if (!consumer || isPaused) return true;
     const kind = queue.messages.reserved === 0 ? 'ready' : kindFor(state, queue, consumer, isReady);
     const wait = admit(state, queue, consumer, kind);
     if (wait === undefined) {
       deliverAdmitted(state, queue, consumer, kind, state.effects.deliveries);
-      if (consumer === queue.ringFront) queue.ringFront = consumer.ringNext;
+      if (consumer === queue.ringHead) queue.ringHead = consumer.ringNext;
       else moveToBack(queue, consumer);
     } else if (wait === 'trials' || !consumer.canTake) leaveRing(queue, consumer);
     else {
@@ -125,13 +125,13 @@ function checkout(state: ShardState, queue: QueueState): boolean {
       return wait !== 'left-over';
     }
   }
-  // Without room for dead letters, an expired message at the front must wait.
+  // Without room for dead letters, an expired message at the head must wait.
   return queue.messages.ready === 0 || !mayExpire(queue);
 }
 
 /** The first consumer in order whose release may have another message, while one is ready. */
 function nextInOrder(state: ShardState, queue: QueueState): QueueConsumer | undefined {
-  if (queue.canary === undefined) return queue.ringFront;
+  if (queue.canary === undefined) return queue.ringHead;
   const hasNone = (one: QueueConsumer): boolean =>
     state.version >= VERSIONS.v71
       ? kindFor(state, queue, one, true) === 'suspects'
@@ -139,9 +139,9 @@ function nextInOrder(state: ShardState, queue: QueueState): QueueConsumer | unde
   return firstInOrder(queue, one => !isStopped(queue, one) && !hasNone(one));
 }
 
-function takerOfReserved(state: ShardState, queue: QueueState): QueueConsumer | undefined {
+function consumerForReserved(state: ShardState, queue: QueueState): QueueConsumer | undefined {
   if (queue.messages.reserved === 0) return undefined;
-  return firstInOrder(queue, one => takerWait(state, queue, one, 'reserved') === undefined);
+  return firstInOrder(queue, one => consumerWait(state, queue, one, 'reserved') === undefined);
 }
 
 function moveToBack(queue: QueueState, consumer: QueueConsumer): void {
@@ -153,7 +153,7 @@ function moveToBack(queue: QueueState, consumer: QueueConsumer): void {
 function serveSuspects(state: ShardState, queue: QueueState): boolean {
   if (failureRulesOf(state).holdsBack(queue, true)) return true;
   while (queue.messages.suspects > 0) {
-    const consumer = firstInOrder(queue, one => takerWait(state, queue, one, 'suspects') === undefined);
+    const consumer = firstInOrder(queue, one => consumerWait(state, queue, one, 'suspects') === undefined);
     if (consumer === undefined) return true;
     if (isLeftOver(state, queue)) return false;
     if (admit(state, queue, consumer, 'suspects') !== undefined) return true;
@@ -170,8 +170,8 @@ function serveProbe(state: ShardState, queue: QueueState, isReady: boolean): boo
   circuit.heldUntilMs = NEVER;
   if (!isReady && queue.messages.kept === undefined) return true;
   const kindOf = (one: QueueConsumer) => kindFor(state, queue, one, isReady, true);
-  const mayTake = (one: QueueConsumer): boolean => one.canTake && !takerWait(state, queue, one, kindOf(one), true);
-  const consumer = failureRulesOf(state).takerOfProbe(state, queue, mayTake);
+  const mayTake = (one: QueueConsumer): boolean => one.canTake && !consumerWait(state, queue, one, kindOf(one), true);
+  const consumer = failureRulesOf(state).consumerForProbe(state, queue, mayTake);
   if (consumer === undefined) return true;
   const wait = admit(state, queue, consumer, kindOf(consumer), true);
   if (wait === undefined) deliverAdmitted(state, queue, consumer, kindOf(consumer), state.effects.deliveries, true);
@@ -186,7 +186,7 @@ export function startCanaryWait(state: ShardState, queue: QueueState, getter?: Q
   else if (canary!.waitsUntilMs === NEVER && messages.waiting > 0) {
     const isHeld = (one: QueueConsumer): boolean =>
       canary!.of(one)?.share !== 0 &&
-      KINDS.some(kind => messages[kind] > 0 && takerWait(state, queue, one, kind) === 'share');
+      KINDS.some(kind => messages[kind] > 0 && consumerWait(state, queue, one, kind) === 'share');
     if (getter === undefined ? firstInOrder(queue, isHeld) === undefined : !isHeld(getter)) return;
     state.tracker.touch(queue);
     canary!.waitsUntilMs = state.timeMs + CANARY_WAIT_MS;

@@ -18,7 +18,7 @@ import { countForRate, holdForRate, rateAllows } from './pace.ts';
 import { isLeftOver, takePermit, takePermitForGet } from './permits.ts';
 
 /**
- * The gate of a queue. A taker is a consumer, or the pseudo consumer of `get`. `waitFor` decides whether it may have a message, and
+ * The gate of a queue. `waitFor` decides whether a consumer, or the pseudo consumer of `get`, may have a message, and
  * `deliverAdmitted` records that it got one. `warren queues explain` shows the same reasons. Only operators who name a message do not pass
  * here.
  */
@@ -32,44 +32,44 @@ export type QueueWait =
   'moving' | 'regrouping' | 'paused' | 'backoff' | 'dead-letters' | 'rate' | 'outage' | 'recovering';
 export type Wait = ConsumerWait | 'trials' | 'stopped-release' | 'share' | 'busy' | 'release' | QueueWait;
 
-/** Why the taker may not have a message of this kind now. `isProbe`: it would be a probe of the circuit breaker. */
-export const waitFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) =>
-  takerWait(state, queue, taker, kind, isProbe) ??
-  blockedReasonOf(state, queue, taker) ??
+/** Why the consumer may not have a message of this kind now. `isProbe`: it would be a probe of the circuit breaker. */
+export const waitFor = (state: ShardState, queue: QueueState, consumer: QueueConsumer, kind: Kind, isProbe = false) =>
+  consumerWait(state, queue, consumer, kind, isProbe) ??
+  blockedReasonOf(state, queue, consumer) ??
   (rateAllows(state, queue) ? undefined : 'rate') ??
-  (queue.circuit === undefined || isExempt(state, taker) ? undefined : breakerWait(state, queue, kind, isProbe));
+  (queue.circuit === undefined || isExempt(state, consumer) ? undefined : breakerWait(state, queue, kind, isProbe));
 
-/** The reasons that concern this taker alone. */
-export function takerWait(
+/** The reasons that concern this consumer alone. */
+export function consumerWait(
   state: ShardState,
   queue: QueueState,
-  taker: QueueConsumer,
+  consumer: QueueConsumer,
   kind: Kind,
   isProbe = false,
 ): Wait | undefined {
-  if (!isExempt(state, taker)) {
-    const wait = taker.isPseudo ? (taker.isAlone ? 'alone' : undefined) : taker.wait;
+  if (!isExempt(state, consumer)) {
+    const wait = consumer.isPseudo ? (consumer.isAlone ? 'alone' : undefined) : consumer.wait;
     if (wait !== undefined) return wait;
     const isFree = isProbe || (kind === 'suspects' && state.version < VERSIONS.v71);
-    if (!isFree && isHalfOpen(queue, taker)) return 'trials';
-    if (isStopped(queue, taker)) return 'stopped-release';
+    if (!isFree && isHalfOpen(queue, consumer)) return 'trials';
+    if (isStopped(queue, consumer)) return 'stopped-release';
     if (kind === 'suspects' && failureRulesOf(state).hasSuspectOut?.(queue)) return 'busy';
   }
-  if (kind === 'ready') return isLeftToOthers(state, queue, taker, kind, isProbe) ? 'share' : undefined;
-  if (kind === 'suspects' && !failureRulesOf(state).isFreeForSuspect(taker)) return 'busy';
-  if (firstPositionFor(state, queue, taker, kind, isProbe) !== undefined) return undefined;
-  return queue.messages.kept?.[kind].firstFor(taker.release) === undefined ? 'release' : 'share';
+  if (kind === 'ready') return isLeftToOthers(state, queue, consumer, kind, isProbe) ? 'share' : undefined;
+  if (kind === 'suspects' && !failureRulesOf(state).isFreeForSuspect(consumer)) return 'busy';
+  if (firstPositionFor(state, queue, consumer, kind, isProbe) !== undefined) return undefined;
+  return queue.messages.kept?.[kind].firstFor(consumer.release) === undefined ? 'release' : 'share';
 }
 
 /** Why the queue delivers nothing until something changes from outside. A `get` does not wait for the consumers of a moved queue. */
-export function blockedReasonOf(state: ShardState, queue: QueueState, taker?: QueueConsumer) {
-  if (queue.isShut || (queue.waitsUntilMs > WAIT_OVER && !taker?.isPseudo)) return 'moving';
+export function blockedReasonOf(state: ShardState, queue: QueueState, consumer?: QueueConsumer) {
+  if (queue.isShut || (queue.waitsUntilMs > WAIT_OVER && !consumer?.isPseudo)) return 'moving';
   if (queue.isRegrouping) return 'regrouping';
   if (queue.pausedMs !== undefined) return 'paused';
   if (queue.backoffUntilMs !== NEVER) return 'backoff';
   // A `get` cannot wait, and must not report an empty queue.
-  if (awaitsDeadLetters(state, queue) && !taker?.isPseudo) return 'dead-letters';
-  return awaitsFormerShard(state, queue, taker) ? 'moving' : undefined;
+  if (awaitsDeadLetters(state, queue) && !consumer?.isPseudo) return 'dead-letters';
+  return awaitsFormerShard(state, queue, consumer) ? 'moving' : undefined;
 }
 
 /**
@@ -88,35 +88,47 @@ export function breakerWait(state: ShardState, queue: QueueState, kind: Kind, is
   return isHeld ? (circuit.isOpen ? 'outage' : 'recovering') : undefined;
 }
 
-/** Whether circuit breakers and canary deployments ignore the taker, because it works for an operator. */
+/** Whether circuit breakers and canary deployments ignore the consumer, because it works for an operator. */
 export const isExempt = ({ version }: ShardState, { state }: QueueConsumer): boolean =>
-  state === 'taker' || (state === 'getter' && version < VERSIONS.v71);
+  state === 'operator' || (state === 'getter' && version < VERSIONS.v71);
 
-/** Whether the taker must leave a message that needs this release to other workers. */
+/** Whether the consumer must leave a message that needs this release to other workers. */
 export function isLeftToOthers(
   state: ShardState,
   queue: QueueState,
-  taker: QueueConsumer,
+  consumer: QueueConsumer,
   kind: Kind,
   isProbe = false,
   need: ReleaseNumber = NO_RELEASE,
 ): boolean {
-  if (queue.canary === undefined || isExempt(state, taker)) return false;
-  if (state.version < VERSIONS.v71) return wasLeftToOthers(queue, taker, kind === 'reserved', isProbe);
-  return isAboveCanaryShare(state, queue, taker, need);
+  if (queue.canary === undefined || isExempt(state, consumer)) return false;
+  if (state.version < VERSIONS.v71) return wasLeftToOthers(queue, consumer, kind === 'reserved', isProbe);
+  return isAboveCanaryShare(state, queue, consumer, need);
 }
 
-/** The position of the first message of this kind that the release of the taker may have. */
-const firstPositionFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe: boolean) =>
-  queue.messages.kept?.[kind === 'suspects' ? kind : 'reserved'].firstFor(taker.release, need =>
-    isLeftToOthers(state, queue, taker, kind, isProbe, need),
+/** The position of the first message of this kind that the release of the consumer may have. */
+const firstPositionFor = (
+  state: ShardState,
+  queue: QueueState,
+  consumer: QueueConsumer,
+  kind: Kind,
+  isProbe: boolean,
+) =>
+  queue.messages.kept?.[kind === 'suspects' ? kind : 'reserved'].firstFor(consumer.release, need =>
+    isLeftToOthers(state, queue, consumer, kind, isProbe, need),
   );
 
-/** The kind of the taker's next message, or `suspects` if there is no other. `isReady`: the first ready message has not expired. */
-export function kindFor(state: ShardState, queue: QueueState, taker: QueueConsumer, isReady: boolean, isProbe = false) {
+/** The kind of the consumer's next message, or `suspects` if there is no other. `isReady`: the first ready message has not expired. */
+export function kindFor(
+  state: ShardState,
+  queue: QueueState,
+  consumer: QueueConsumer,
+  isReady: boolean,
+  isProbe = false,
+) {
   const { messages } = queue;
-  const mayBeReady = isReady && !isLeftToOthers(state, queue, taker, 'ready', isProbe);
-  const reserved = messages.reserved === 0 ? undefined : firstPositionFor(state, queue, taker, 'reserved', isProbe);
+  const mayBeReady = isReady && !isLeftToOthers(state, queue, consumer, 'ready', isProbe);
+  const reserved = messages.reserved === 0 ? undefined : firstPositionFor(state, queue, consumer, 'reserved', isProbe);
   if (reserved === undefined) return mayBeReady ? 'ready' : 'suspects';
   return mayBeReady && (isProbe || messages.precedes(messages.firstReady, reserved)) ? 'ready' : 'reserved';
 }
@@ -125,10 +137,10 @@ export function kindFor(state: ShardState, queue: QueueState, taker: QueueConsum
  * Like `waitFor`, and uses a permit of the shared limit. If the answer is undefined, `deliverAdmitted` must follow. `left-over`: this
  * `apply` has reached its limit.
  */
-export function admit(state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) {
-  const isUngated = !queue.isGated && kind === 'ready' && taker.canTake;
-  const wait = isUngated ? blockedReasonOf(state, queue, taker) : waitFor(state, queue, taker, kind, isProbe);
-  if (taker.isPseudo) return wait ?? (takePermitForGet(state, queue) ? undefined : 'shared-limit');
+export function admit(state: ShardState, queue: QueueState, consumer: QueueConsumer, kind: Kind, isProbe = false) {
+  const isUngated = !queue.isGated && kind === 'ready' && consumer.canTake;
+  const wait = isUngated ? blockedReasonOf(state, queue, consumer) : waitFor(state, queue, consumer, kind, isProbe);
+  if (consumer.isPseudo) return wait ?? (takePermitForGet(state, queue) ? undefined : 'shared-limit');
   state.tracker.touch(queue);
   if (wait === 'rate') holdForRate(queue);
   if (wait !== undefined) return wait;
@@ -136,41 +148,41 @@ export function admit(state: ShardState, queue: QueueState, taker: QueueConsumer
   return takePermit(state, queue) ? undefined : 'shared-limit';
 }
 
-/** Delivers the message for which the taker was admitted, and counts it for every limit. The queue's page must have been touched. */
+/** Delivers the message for which the consumer was admitted, and counts it for every limit. The queue's page must have been touched. */
 export function deliverAdmitted(
   state: ShardState,
   queue: QueueState,
-  taker: QueueConsumer,
+  consumer: QueueConsumer,
   kind: Kind,
   list: DeliveryList,
   isProbe = false,
 ): void {
-  if (kind === 'ready' && !isProbe) deliver(state, queue, taker, list);
+  if (kind === 'ready' && !isProbe) deliver(state, queue, consumer, list);
   else {
     const position =
-      (isProbe ? probeFor(state, queue, taker, kind) : undefined) ??
-      (kind === 'ready' ? queue.messages.firstReady : firstPositionFor(state, queue, taker, kind, isProbe)!);
+      (isProbe ? probeFor(state, queue, consumer, kind) : undefined) ??
+      (kind === 'ready' ? queue.messages.firstReady : firstPositionFor(state, queue, consumer, kind, isProbe)!);
     if (queue.messages.isBehind(position)) wake(state, queue, position);
     const chunk = queue.messages.chunkOfHeld(position);
     if (queue.pace !== undefined) countForRate(state, queue, chunk, chunk.slotOf(position));
-    (queue.messages.isReady(position) ? deliverChosen : deliverKept)(state, queue, taker, position, list);
-    if (isProbe) failureRulesOf(state).probeDelivered(state, queue, taker, position);
+    (queue.messages.isReady(position) ? deliverChosen : deliverKept)(state, queue, consumer, position, list);
+    if (isProbe) failureRulesOf(state).probeDelivered(state, queue, consumer, position);
   }
-  if (taker.isPseudo) state.totalsOf(queue).got++;
+  if (consumer.isPseudo) state.totalsOf(queue).got++;
   else {
     state.totalsOf(queue).delivered++;
     state.deliveriesLeft--;
   }
-  if (queue.canary === undefined || isExempt(state, taker)) return;
-  if (state.version >= VERSIONS.v71) countCanaryDelivery(queue.canary, taker);
-  else legacyCountDelivery(queue.canary, taker, kind === 'suspects', isProbe);
+  if (queue.canary === undefined || isExempt(state, consumer)) return;
+  if (state.version >= VERSIONS.v71) countCanaryDelivery(queue.canary, consumer);
+  else legacyCountDelivery(queue.canary, consumer, kind === 'suspects', isProbe);
 }
 
-/** The position of the probe for the taker. Undefined: its next message. */
-function probeFor(state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind): number | undefined {
+/** The position of the probe for the consumer. Undefined: its next message. */
+function probeFor(state: ShardState, queue: QueueState, consumer: QueueConsumer, kind: Kind): number | undefined {
   const rules = failureRulesOf(state);
   const mayHaveNeeding = (need: ReleaseNumber): boolean =>
-    isAtLeast(taker.release, need) && !isLeftToOthers(state, queue, taker, kind, true, need);
+    isAtLeast(consumer.release, need) && !isLeftToOthers(state, queue, consumer, kind, true, need);
   // The search asks for many messages, which need few releases.
   const known = new Map<string, boolean>();
   return rules.probeMessage(
@@ -178,7 +190,7 @@ function probeFor(state: ShardState, queue: QueueState, taker: QueueConsumer, ki
     queue,
     kind === 'ready',
     (need, isSuspect) =>
-      (!isSuspect || rules.isFreeForSuspect(taker)) &&
+      (!isSuspect || rules.isFreeForSuspect(consumer)) &&
       known.getOrInsertComputed(need, () => mayHaveNeeding(numberOf(need))),
   );
 }

@@ -32,7 +32,7 @@ export function limitUse({ queues }: ShardState, id: QueueId): LimitUse | undefi
   if (permits === undefined) return undefined;
   let [running, workers] = [0, 0];
   for (const { state, unsettled } of consumers?.values() ?? []) {
-    if (state === 'taker' || unsettled.count === 0) continue;
+    if (state === 'operator' || unsettled.count === 0) continue;
     running += unsettled.count;
     workers++;
   }

@@ -27,7 +27,7 @@ export function joinSingleActive(queue: QueueState, consumer: QueueConsumer): vo
     queue.singleActive = consumer;
     return;
   }
-  queue.waiting ??= { ringFront: undefined, lowerFronts: undefined };
+  queue.waiting ??= { ringHead: undefined, lowerHeads: undefined };
   appendToRing(queue.waiting, consumer);
 }
 
@@ -36,7 +36,7 @@ const isClientSuspended = ({ version }: ShardState, { isSuspended }: QueueConsum
 
 /** The next active consumer, by priority and then by age. Suspended clients come last. */
 function nextInLine(state: ShardState, { waiting }: QueueState): QueueConsumer | undefined {
-  const first = waiting?.ringFront;
+  const first = waiting?.ringHead;
   if (first === undefined || !isClientSuspended(state, first)) return first;
   return consumersInOrder(waiting!).find(one => !isClientSuspended(state, one)) ?? first;
 }
@@ -69,7 +69,7 @@ export function handOverFrom(state: ShardState, queue: QueueState, consumer: Que
   if (next === undefined) return;
   reached('shard.waiting-consumer-takes-over');
   leaveRing(queue.waiting!, next);
-  if (queue.waiting!.ringFront === undefined) queue.waiting = undefined;
+  if (queue.waiting!.ringHead === undefined) queue.waiting = undefined;
   next.state = 'active';
   if (next.isReader) state.effects.addStream(queue.id);
   state.hash.mixWide(next.serial);

@@ -8,7 +8,7 @@ import {
   CANARY_WAIT_MS,
 } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
-import { type CanaryDeployment, type CanaryRelease, WAITED, WHOLE } from '../../state/canary-deployment.ts';
+import { type CanaryDeployment, type CanaryRelease, FULL_SHARE, WAITED } from '../../state/canary-deployment.ts';
 import { consumersInOrder } from '../../state/consumer-rings.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -24,7 +24,7 @@ export function legacyRegisterRelease(
   nowMs: number,
 ): void {
   const isFirst = consumer.releaseName === '' || canary.known.size === 0;
-  canary.add(consumer.releaseName, isFirst ? WHOLE : start, nowMs);
+  canary.add(consumer.releaseName, isFirst ? FULL_SHARE : start, nowMs);
 }
 
 const isActiveWorker = ({ isConsuming, worker, unsettled, lastDelivery, deliverThrough }: QueueConsumer): boolean =>
@@ -32,11 +32,11 @@ const isActiveWorker = ({ isConsuming, worker, unsettled, lastDelivery, deliverT
 
 function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer: QueueConsumer): boolean {
   const own = canary!.of(consumer);
-  if (own === undefined || own.share === WHOLE) return false;
+  if (own === undefined || own.share === FULL_SHARE) return false;
   if (own.isStopped) return true;
-  if (canary!.hasRoom(own) || (own.share > 0 && canary!.waitsUntilMs === WAITED)) return false;
+  if (canary!.hasCapacity(own) || (own.share > 0 && canary!.waitsUntilMs === WAITED)) return false;
   for (const other of consumers!.values()) {
-    if (isActiveWorker(other) && (canary!.of(other)?.share ?? WHOLE) === WHOLE) return true;
+    if (isActiveWorker(other) && (canary!.of(other)?.share ?? FULL_SHARE) === FULL_SHARE) return true;
   }
   return false;
 }
@@ -44,17 +44,17 @@ function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer: QueueC
 /** The share concerns neither probes nor messages that need a release. */
 export const wasLeftToOthers = (
   queue: QueueState,
-  taker: QueueConsumer,
+  consumer: QueueConsumer,
   isReserved: boolean,
   isProbe: boolean,
-): boolean => !isProbe && !isReserved && wasAboveCanaryShare(queue, taker);
+): boolean => !isProbe && !isReserved && wasAboveCanaryShare(queue, consumer);
 
 export function legacyStartCanaryWait(state: ShardState, queue: QueueState): void {
   const { canary, messages } = queue;
   if (canary!.waitsUntilMs === WAITED || state.version < VERSIONS.hangingWorkers) return;
-  const takers = consumersInOrder(queue).filter(one => canary!.of(one)?.share !== 0);
-  const areWaiting = messages.ready + messages.suspects > 0 && takers.length > 0;
-  const isHeld = areWaiting && takers.every(one => wasAboveCanaryShare(queue, one));
+  const candidates = consumersInOrder(queue).filter(one => canary!.of(one)?.share !== 0);
+  const areWaiting = messages.ready + messages.suspects > 0 && candidates.length > 0;
+  const isHeld = areWaiting && candidates.every(one => wasAboveCanaryShare(queue, one));
   if (isHeld === (canary!.waitsUntilMs !== NEVER)) return;
   state.tracker.touch(queue);
   canary!.waitsUntilMs = isHeld ? state.timeMs + CANARY_WAIT_MS : NEVER;
@@ -70,7 +70,7 @@ export function legacyCountDelivery(
   canary.deliveries++;
   const own = canary.of(consumer);
   if (own !== undefined) own.given++;
-  if (own?.share === WHOLE) canary.waitsUntilMs = NEVER;
+  if (own?.share === FULL_SHARE) canary.waitsUntilMs = NEVER;
 }
 
 const FAILURES: ReadonlySet<Settlement> = new Set([
@@ -82,14 +82,14 @@ const FAILURES: ReadonlySet<Settlement> = new Set([
 ]);
 
 /** Called when a consumer has ended its work on a message. Failures during an outage do not count. */
-export function legacyCountWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
+export function legacyCountWork(state: ShardState, queue: QueueState, consumer: QueueConsumer, how: Settlement): void {
   const canary = queue.canary!;
-  const own = canary.of(taker);
+  const own = canary.of(consumer);
   const isFailure = FAILURES.has(how);
   if (own === undefined || (isFailure ? queue.circuit?.isOpen : how !== Settlement.settle)) return;
   own[isFailure ? 'failed' : 'done']++;
   own.ended++;
-  if (own.share === 0 || own.share === WHOLE) return;
+  if (own.share === 0 || own.share === FULL_SHARE) return;
   if (isFaulty(canary, own)) canary.set(own, 0, state.timeMs);
   else if (own.ended >= CANARY_ENDS_MIN && state.timeMs >= own.sinceMs + CANARY_MS_MIN) {
     canary.set(own, CANARY_STEPS.find(step => step > own.share)!, state.timeMs);
@@ -100,7 +100,7 @@ export function legacyCountWork(state: ShardState, queue: QueueState, taker: Que
 function isFaulty({ known }: CanaryDeployment, own: CanaryRelease): boolean {
   let [failed, ended] = [0, 0];
   for (const other of known.values()) {
-    if (other.share !== WHOLE) continue;
+    if (other.share !== FULL_SHARE) continue;
     failed += other.failed;
     ended += other.done + other.failed;
   }
@@ -115,7 +115,8 @@ export function readNames(state: ShardState, queue: QueueState): void {
   state.tracker.touch(queue);
   for (const one of consumers.values()) {
     one.setWorker(one.worker, state.version);
-    if (one.isWorker && canary?.known.has(one.releaseName) === false) canary.add(one.releaseName, WHOLE, state.timeMs);
+    if (one.isWorker && canary?.known.has(one.releaseName) === false)
+      canary.add(one.releaseName, FULL_SHARE, state.timeMs);
   }
   if (canary !== undefined || queue.messages.kept !== undefined) state.pending.touch(queue);
 }

@@ -11,7 +11,7 @@ import { consumersInOrder } from '../../state/consumer-rings.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { findTaker, firstInOrder } from '../failing/canary.ts';
+import { findConsumer, firstInOrder } from '../failing/canary.ts';
 import { isHalfOpen } from '../failing/circuit-breaker.ts';
 import { hasFailed } from '../failing/retry-pause.ts';
 
@@ -140,7 +140,7 @@ export function beforeJoiningGroup(
   { circuit, grouped }: QueueState,
   messageGroup: number,
 ): void {
-  const isSecond = grouped!.groupCount === 1 && grouped!.frontOf(messageGroup) === undefined;
+  const isSecond = grouped!.groupCount === 1 && grouped!.headOf(messageGroup) === undefined;
   if (!circuit!.isOpen || !isSecond || !grouped!.has(circuit!.lastTried) || version < VERSIONS.v72) return;
   circuit!.nextProbeMs = 0;
   // A probe with an even number takes the newest message.
@@ -164,7 +164,7 @@ function countSuccess({ version, timeMs }: ShardState, queue: QueueState, { seri
   if (!isLimiting(circuit)) return;
   // If no consumer waits for a message, and every getter has room, the window is no longer needed.
   const getters = version < VERSIONS.v71 ? [] : [...queue.consumers!.values()].filter(one => one.state === 'getter');
-  const isWanted = queue.ringFront !== undefined || getters.length > circuit.window;
+  const isWanted = queue.ringHead !== undefined || getters.length > circuit.window;
   if (!isWanted || queue.messages.ready + queue.messages.reserved === 0) circuit.window = 0;
   else if (wasOutage && version >= VERSIONS.longJobs) circuit.window = queue.messages.unacked + 1;
   else if (wasOutage || (circuit.window > 0 && circuit.steadyUntilMs <= timeMs)) circuit.window++;
@@ -199,7 +199,7 @@ function changeRow(
 export function probeDelivered(
   { timeMs, version }: ShardState,
   queue: QueueState,
-  taker: QueueConsumer,
+  consumer: QueueConsumer,
   position: number,
 ): void {
   const circuit = queue.circuit!;
@@ -208,19 +208,19 @@ export function probeDelivered(
   circuit.probes++;
   // The next probe may already have its message and consumer.
   circuit.heldUntilMs = circuit.nextProbeMs;
-  if (version === VERSIONS.v71 && !taker.isPseudo) moveToBackForProbes(queue, taker);
+  if (version === VERSIONS.v71 && !consumer.isPseudo) moveToBackForProbes(queue, consumer);
 }
 
 /**
  * Called in logs of version 71 when the consumer has got a probe. All others come before its next one. A busy consumer keeps its place,
  * and one that connects again joins at the end.
  */
-function moveToBackForProbes(queue: QueueState, taker: QueueConsumer): void {
+function moveToBackForProbes(queue: QueueState, consumer: QueueConsumer): void {
   const { failures, isOpen } = queue.circuit!;
   if (isOpen) for (const { serial } of consumersInOrder(queue)) if (!failures.has(serial)) failures.set(serial, 0);
-  const count = failures.get(taker.serial);
-  failures.delete(taker.serial);
-  if (count !== undefined) failures.set(taker.serial, count);
+  const count = failures.get(consumer.serial);
+  failures.delete(consumer.serial);
+  if (count !== undefined) failures.set(consumer.serial, count);
 }
 
 /**
@@ -289,7 +289,7 @@ function wasTried({ messages }: QueueState, position: number): boolean {
 }
 
 /** A consumer that has not failed too often comes first. If the probes that confirm an outage have not helped, all consumers take turns. */
-export function takerOfProbe(state: ShardState, queue: QueueState, mayTake: (one: QueueConsumer) => boolean) {
+export function consumerForProbe(state: ShardState, queue: QueueState, mayTake: (one: QueueConsumer) => boolean) {
   const { isOpen, failures, probes } = queue.circuit!;
   const isForAll = isOpen && probes >= FAILED_PROBES && state.version >= VERSIONS.v71;
   const sound = isLimiting(queue.circuit!)
@@ -301,9 +301,9 @@ export function takerOfProbe(state: ShardState, queue: QueueState, mayTake: (one
     // The number of the probe selects the consumer, so one that connects again loses no turn. A busy one leaves it to the next.
     const able = [...(queue.consumers?.values() ?? [])].filter(one => one.isConsuming && hasTurn(one));
     const at = probes % Math.max(1, able.length);
-    return findTaker(queue, [...able.slice(at), ...able.slice(0, at)], mayTake);
+    return findConsumer(queue, [...able.slice(at), ...able.slice(0, at)], mayTake);
   }
   if (failures.size === 0) return sound;
   const line = Array.from(failures.keys(), serial => queue.consumers!.get(serial)!);
-  return findTaker(queue, line, one => hasTurn(one) && mayTake(one)) ?? sound;
+  return findConsumer(queue, line, one => hasTurn(one) && mayTake(one)) ?? sound;
 }

@@ -7,7 +7,7 @@ import { offer, type QueueConsumer } from '../../state/consumers.ts';
 import { Deadline } from '../../state/deadlines.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { hasRoomInGroup } from '../failing/isolation.ts';
+import { hasFreeSlotInGroup } from '../failing/isolation.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 
 /** The isolation of a queue's suspects ends this time after one was last isolated or delivered alone. */
@@ -37,9 +37,9 @@ const SUSPECT_WAIT_MS = 60_000;
  */
 export function mayIsolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean) {
   const isNeeded = queue.config.deliveryLimit !== undefined && queue.circuit?.isOpen !== true;
-  const isInOrder = queue.config.groupConcurrency !== undefined || (queue.grouped?.isFront(chunk, i) ?? true);
+  const isInOrder = queue.config.groupConcurrency !== undefined || (queue.grouped?.isHead(chunk, i) ?? true);
   const isWanted = (isNeeded && isInOrder) || state.version < VERSIONS.v72;
-  if (isWanted && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
+  if (isWanted && hasFreeSlotInGroup(queue, chunk, i, wasOut)) return true;
   state.tracker.touch(chunk);
   chunk.storage!.setCrashes(i, SUSPECT_CRASHES - 1);
   return false;
@@ -62,7 +62,7 @@ export function suspectDelivered(
   if (storage!.states[i] !== ReferenceState.suspect) return;
   const queue = consumer.queue!;
   if (state.version >= VERSIONS.v72) {
-    if (consumer.state === 'taker') return;
+    if (consumer.state === 'operator') return;
     extendIsolation(state, queue, consumer.serial);
   }
   consumer.isAlone = true;

@@ -22,7 +22,7 @@ export function refillWindow(
 }
 
 /** In one version, a `get` waits for the messages in the former shard if an operator has set the rate. */
-export function awaitsFormerShard(state: ShardState, queue: QueueState, taker: QueueConsumer | undefined): boolean {
+export function awaitsFormerShard(state: ShardState, queue: QueueState, consumer: QueueConsumer | undefined): boolean {
   const isLater = queue.rateSet !== undefined && (queue.totals?.elsewhere?.ready ?? 0) > 0;
-  return isLater && taker?.isPseudo === true && state.version === VERSIONS.rateOfBoth;
+  return isLater && consumer?.isPseudo === true && state.version === VERSIONS.rateOfBoth;
 }

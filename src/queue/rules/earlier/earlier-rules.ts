@@ -6,10 +6,10 @@ import { adoptHeldSuspects } from '../failing/isolation.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 import {
   beforeJoiningGroup,
+  consumerForProbe,
   holdsBack,
   nextProbeMessage,
   probeDelivered,
-  takerOfProbe,
 } from './earlier-circuit-breakers.ts';
 import {
   flagsOf,
@@ -24,7 +24,7 @@ import {
 /** The rules for failing messages before version 73. */
 export const EARLIER_RULES: FailureRules = {
   holdsBack,
-  takerOfProbe,
+  consumerForProbe,
   probeMessage: (state, queue, isReady) => (isReady ? nextProbeMessage(state, queue) : undefined),
   probeDelivered,
   mayIsolate,

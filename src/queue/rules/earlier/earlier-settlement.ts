@@ -33,21 +33,21 @@ export function concludeEarlierDelivery(
   const storage = chunk.storage!;
   if (consumer.isAlone && consumer.unsettled.count === 0) admitNextSuspect(state, queue, consumer);
   const isAcknowledged = isDone(asked);
-  const told = asked === Settlement.ended ? endOf(consumer, storage, i) : asked;
-  const isOfOne = hasFailed(told) && consumer.role.hasManyEndpoints && state.version >= VERSIONS.v71;
-  const isUncalled = told === Settlement.released && terms.attempt === undefined && consumer.role.isWebhook;
+  const reported = asked === Settlement.ended ? endOf(consumer, storage, i) : asked;
+  const isOfOne = hasFailed(reported) && consumer.role.hasManyEndpoints && state.version >= VERSIONS.v71;
+  const isUncalled = reported === Settlement.released && terms.attempt === undefined && consumer.role.isWebhook;
   if (isOfOne && isUncalled) queue.pace?.stepBack(queue.config.rate);
   if (isUncalled && queue.permits !== undefined && state.version >= VERSIONS.v72) queue.permits.returned++;
   const isJudged = queue.circuit !== undefined && !isOfOne && !isExempt(state, consumer);
-  const toldFailure = isAcknowledged && state.version >= VERSIONS.v72 ? terms.attempt : undefined;
-  const outcome = toldFailure === undefined ? told : Settlement.failed;
-  const isLast = !isAcknowledged && usesLastAttempt(held, told);
-  const judged = isJudged ? classifyOutcome(state, consumer, chunk, i, outcome, isLast, isAcknowledged) : told;
-  const countsAs = isAcknowledged ? told : judged;
+  const reportedFailure = isAcknowledged && state.version >= VERSIONS.v72 ? terms.attempt : undefined;
+  const outcome = reportedFailure === undefined ? reported : Settlement.failed;
+  const isLast = !isAcknowledged && usesLastAttempt(held, reported);
+  const judged = isJudged ? classifyOutcome(state, consumer, chunk, i, outcome, isLast, isAcknowledged) : reported;
+  const countsAs = isAcknowledged ? reported : judged;
   if (queue.canary !== undefined && !isExempt(state, consumer))
     (state.version >= VERSIONS.v71 ? countWork : legacyCountWork)(state, queue, consumer, outcome);
   const kind = isAcknowledged ? 'acknowledged' : kindOfReturn(state, held, countsAs);
-  const failure = isAcknowledged ? toldFailure : attemptOf(state, consumer, countsAs, terms.attempt);
+  const failure = isAcknowledged ? reportedFailure : attemptOf(state, consumer, countsAs, terms.attempt);
   const fate: Fate = { consumer, chunk, i, outcome, isAcknowledged, isLast, kind, countsAs, failure };
   if (storage.tracked !== undefined) trackFate(state, fate);
   if (kind === 'requeued' && countsAs === Settlement.ended) {

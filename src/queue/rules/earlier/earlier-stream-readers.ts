@@ -26,11 +26,11 @@ export function serveReaders(state: ShardState, queue: QueueState): boolean {
     for (const reader of behind) {
       if (state.deliveriesLeft === 0) {
         reached('shard.reading-left-over');
-        queue.ringFront = reader;
+        queue.ringHead = reader;
         return false;
       }
       state.deliveriesLeft--;
-      queue.ringFront = reader.ringNext;
+      queue.ringHead = reader.ringNext;
       deliverFromStream(state, queue, reader, state.effects.deliveries);
       state.totalsOf(queue).delivered++;
       if (!reader.canTake) leaveRing(queue, reader);

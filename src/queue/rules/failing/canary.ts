@@ -9,8 +9,8 @@ import {
   type CanaryDeployment,
   type CanaryRelease,
   comesBefore,
+  FULL_SHARE,
   WAITED,
-  WHOLE,
 } from '../../state/canary-deployment.ts';
 import { consumersInOrder } from '../../state/consumer-rings.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
@@ -25,22 +25,24 @@ import { isHalfOpen } from './circuit-breaker.ts';
  */
 
 /** Called for each new consumer and getter. The first release gets all messages, like workers without a release. */
-export function registerRelease(state: ShardState, queue: QueueState, taker: QueueConsumer, start?: number): void {
+export function registerRelease(state: ShardState, queue: QueueState, consumer: QueueConsumer, start?: number): void {
   const { canary, config } = queue;
-  if (canary === undefined || canary.of(taker) !== undefined) return;
-  if (state.version < VERSIONS.v71) legacyRegisterRelease(canary, taker, start ?? config.releaseStart!, state.timeMs);
-  else if (taker.isWorker) {
-    const isFirst = taker.releaseName === '' || [...canary.known.values()].every(({ share }) => share === 0);
-    canary.add(taker.releaseName, start ?? (isFirst ? WHOLE : config.releaseStart!), state.timeMs);
+  if (canary === undefined || canary.of(consumer) !== undefined) return;
+  if (state.version < VERSIONS.v71)
+    legacyRegisterRelease(canary, consumer, start ?? config.releaseStart!, state.timeMs);
+  else if (consumer.isWorker) {
+    const isFirst = consumer.releaseName === '' || [...canary.known.values()].every(({ share }) => share === 0);
+    canary.add(consumer.releaseName, start ?? (isFirst ? FULL_SHARE : config.releaseStart!), state.timeMs);
   }
 }
 
-/** Whether an operator has stopped the release of the taker. */
-export const isStopped = ({ canary }: QueueState, taker: QueueConsumer): boolean =>
-  canary !== undefined && canary.of(taker)?.isStopped === true;
+/** Whether an operator has stopped the release of the consumer. */
+export const isStopped = ({ canary }: QueueState, consumer: QueueConsumer): boolean =>
+  canary !== undefined && canary.of(consumer)?.isStopped === true;
 
-/** Whether the taker finishes jobs by a lease, and so counts as a busy worker. */
-const isBusy = ({ version }: ShardState, taker: QueueConsumer): boolean => taker.isLeased && version >= VERSIONS.v76;
+/** Whether the consumer finishes jobs by a lease, and so counts as a busy worker. */
+const isBusy = ({ version }: ShardState, consumer: QueueConsumer): boolean =>
+  consumer.isLeased && version >= VERSIONS.v76;
 
 /** Whether a worker of an earlier release is connected or has a lease, is not suspended, and could take a message that needs this release. */
 function hasEarlierWorker(state: ShardState, queue: QueueState, own: CanaryRelease, need: ReleaseNumber): boolean {
@@ -55,16 +57,16 @@ function hasEarlierWorker(state: ShardState, queue: QueueState, own: CanaryRelea
   return false;
 }
 
-/** Whether the taker must leave a message that needs this release to earlier releases. */
+/** Whether the consumer must leave a message that needs this release to earlier releases. */
 export function isAboveCanaryShare(
   state: ShardState,
   queue: QueueState,
-  taker: QueueConsumer,
+  consumer: QueueConsumer,
   need: ReleaseNumber,
 ): boolean {
   const canary = queue.canary!;
-  const own = canary.of(taker);
-  if (own === undefined || own.share === WHOLE || !taker.isWorker || canary.hasRoom(own)) return false;
+  const own = canary.of(consumer);
+  if (own === undefined || own.share === FULL_SHARE || !consumer.isWorker || canary.hasCapacity(own)) return false;
   if (own.share > 0 && canary.waitsUntilMs === WAITED) return false;
   if (canary.earlierFound === undefined) return hasEarlierWorker(state, queue, own, need);
   const byNeed = canary.earlierFound.getOrInsertComputed(own, () => new Map<ReleaseNumber, boolean>());
@@ -72,29 +74,29 @@ export function isAboveCanaryShare(
 }
 
 /** Like `find`, but looks for earlier workers once for each release instead of once for each consumer (R21). `mayTake` must change nothing. */
-export function findTaker(
+export function findConsumer(
   { canary }: QueueState,
   consumers: readonly QueueConsumer[],
   mayTake: (one: QueueConsumer) => boolean,
 ): QueueConsumer | undefined {
   if (canary === undefined) return consumers.find(mayTake);
   canary.earlierFound = new Map();
-  const taker = consumers.find(mayTake);
+  const consumer = consumers.find(mayTake);
   canary.earlierFound = undefined;
-  return taker;
+  return consumer;
 }
 
 /** The first consumer in the service order that may take a message. */
 export const firstInOrder = (queue: QueueState, mayTake: (one: QueueConsumer) => boolean): QueueConsumer | undefined =>
-  queue.ringFront === undefined || mayTake(queue.ringFront)
-    ? queue.ringFront
-    : findTaker(queue, consumersInOrder(queue), mayTake);
+  queue.ringHead === undefined || mayTake(queue.ringHead)
+    ? queue.ringHead
+    : findConsumer(queue, consumersInOrder(queue), mayTake);
 
 /** Called for each delivery. A release need not make up later for deliveries beyond its share. */
-export function countCanaryDelivery(canary: CanaryDeployment, taker: QueueConsumer): void {
-  const own = canary.of(taker);
+export function countCanaryDelivery(canary: CanaryDeployment, consumer: QueueConsumer): void {
+  const own = canary.of(consumer);
   canary.waitsUntilMs = NEVER;
-  if (own !== undefined) own[canary.hasRoom(own) ? 'given' : 'before']++;
+  if (own !== undefined) own[canary.hasCapacity(own) ? 'given' : 'before']++;
   canary.deliveries++;
 }
 
@@ -102,17 +104,17 @@ const { failed, postponed, discard, lost, settle, taken } = Settlement;
 const FAILURES: ReadonlySet<Settlement> = new Set([failed, postponed, Settlement.return, discard, lost]);
 
 /** Called when a worker has ended its work on a message. Failures during an outage do not count, nor does the loss of its node. */
-export function countWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
+export function countWork(state: ShardState, queue: QueueState, consumer: QueueConsumer, how: Settlement): void {
   const canary = queue.canary!;
-  const own = canary.of(taker);
+  const own = canary.of(consumer);
   const isFailure = FAILURES.has(how);
   if (own === undefined || (!isFailure && how !== settle && how !== taken)) return;
-  const isLost = taker.session.isEnded && !isBusy(state, taker);
-  if ((isFailure && queue.circuit?.isOpen) || !taker.isWorker || isLost) return;
+  const isLost = consumer.session.isEnded && !isBusy(state, consumer);
+  if ((isFailure && queue.circuit?.isOpen) || !consumer.isWorker || isLost) return;
   own[isFailure ? 'failed' : 'done']++;
   own.ended++;
   canary.compare(own, isFailure);
-  if (own.share === 0 || own.share === WHOLE) return;
+  if (own.share === 0 || own.share === FULL_SHARE) return;
   const verdict = canary.verdictOf(own);
   // Without earlier workers beside it, the failures of a release may have any cause.
   if (verdict === 'faulty' && hasEarlierWorker(state, queue, own, NO_RELEASE)) {
@@ -132,8 +134,8 @@ export function setCanaryShare(state: ShardState, queue: QueueState, command: Co
   const { canary } = queue;
   if (canary === undefined) return;
   state.tracker.touch(queue);
-  if (!canary.known.has(release)) canary.add(release, WHOLE, state.timeMs);
-  canary.set(canary.known.get(release)!, hasAll ? WHOLE : 0, state.timeMs, !hasAll);
+  if (!canary.known.has(release)) canary.add(release, FULL_SHARE, state.timeMs);
+  canary.set(canary.known.get(release)!, hasAll ? FULL_SHARE : 0, state.timeMs, !hasAll);
   state.pending.touch(queue);
   state.hash.mixWide(queue.id);
 }

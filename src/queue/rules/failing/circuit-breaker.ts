@@ -51,7 +51,7 @@ export const isOfOneEndpoint = ({ consumer, outcome }: Attempt): boolean =>
 
 /** Operators do not process the messages that they take. */
 export const isWatchedByCircuit = (attempt: Attempt): boolean =>
-  attempt.consumer.queue!.circuit !== undefined && attempt.consumer.state !== 'taker' && !isOfOneEndpoint(attempt);
+  attempt.consumer.queue!.circuit !== undefined && attempt.consumer.state !== 'operator' && !isOfOneEndpoint(attempt);
 
 /** Whether the consumer gets only probes. */
 export const isHalfOpen = ({ circuit, config }: QueueState, { serial }: QueueConsumer): boolean =>
@@ -74,7 +74,7 @@ const hasPatience = ({ timeMs }: ShardState, { openSinceMs }: Circuit): boolean 
 /** Whether the consumer is told that its failures do not count. A shovel would pass the mark on with the message. */
 export function isFreeProbe(state: ShardState, consumer: QueueConsumer): boolean {
   const queue = consumer.queue!;
-  if (queue.circuit === undefined || consumer.state === 'taker' || consumer.role.isInNode) return false;
+  if (queue.circuit === undefined || consumer.state === 'operator' || consumer.role.isInNode) return false;
   return queue.circuit.isOpen ? hasPatience(state, queue.circuit) : isHalfOpen(queue, consumer);
 }
 
@@ -86,11 +86,11 @@ function joinsRow({ row, isOpen }: Circuit, { chunk, i, isAcknowledged }: Attemp
   const storage = chunk.storage!;
   if (storage.retriesAt(i) > 0 && row.size < 2) return false;
   const isFirst = isAcknowledged || storage.countedFailuresAt(i) === 0;
-  return isFirst && !row.has(chunk.positionAt(i)) && (!isOpen || hasRoom(row));
+  return isFirst && !row.has(chunk.positionAt(i)) && (!isOpen || hasCapacity(row));
 }
 
 /** The row of an open circuit grows until it is forgiven, or full. */
-const hasRoom = ({ size }: Circuit['row']): boolean => size > 0 && size < CIRCUIT_ROW_MAX;
+const hasCapacity = ({ size }: Circuit['row']): boolean => size > 0 && size < CIRCUIT_ROW_MAX;
 
 /** Whether this failure opens the closed circuit. */
 function opens({ circuit, config }: QueueState, attempt: Attempt): boolean {
@@ -204,7 +204,7 @@ function forgiveRetries({ tracker }: ShardState, { messages }: QueueState): void
 /** Called when the message at `position` was delivered as a probe. */
 export function probeDelivered({ timeMs }: ShardState, queue: QueueState, position: number): void {
   const circuit = queue.circuit!;
-  if (circuit.isOpen && hasRoom(circuit.row)) circuit.row.set(position, 0);
+  if (circuit.isOpen && hasCapacity(circuit.row)) circuit.row.set(position, 0);
   circuit.lastTried = position;
   circuit.probes++;
   const shareMs = circuit.isOpen ? Math.floor((timeMs - circuit.openSinceMs) * CIRCUIT_PAUSE_SHARE) : 0;

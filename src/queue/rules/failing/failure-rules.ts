@@ -8,7 +8,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { EARLIER_RULES } from '../earlier/earlier-rules.ts';
 import { isFreeProbe, probeDelivered } from './circuit-breaker.ts';
 import { isFreeForSuspect, isolate, mayIsolate, maySuspect, restoreHolders, suspectDelivered } from './isolation.ts';
-import { type MayHave, probeMessage, takerOfProbe } from './probes.ts';
+import { consumerForProbe, type MayHave, probeMessage } from './probes.ts';
 
 /**
  * The questions that other rules ask the circuit breaker and the isolation. The version of the machine chooses the answers here, so today's
@@ -17,21 +17,21 @@ import { type MayHave, probeMessage, takerOfProbe } from './probes.ts';
 export interface FailureRules {
   /** Whether the circuit breaker keeps ready messages, or suspects, from all consumers. */
   holdsBack(queue: QueueState, areSuspects: boolean): boolean;
-  takerOfProbe(
+  consumerForProbe(
     state: ShardState,
     queue: QueueState,
     mayTake: (one: QueueConsumer) => boolean,
   ): QueueConsumer | undefined;
-  /** The position of the next probe. Undefined: the taker's next message. `isReady`: that would be a ready one. */
+  /** The position of the next probe. Undefined: the consumer's next message. `isReady`: that would be a ready one. */
   probeMessage(state: ShardState, queue: QueueState, isReady: boolean, mayHave: MayHave): number | undefined;
-  probeDelivered(state: ShardState, queue: QueueState, taker: QueueConsumer, position: number): void;
+  probeDelivered(state: ShardState, queue: QueueState, consumer: QueueConsumer, position: number): void;
 
   mayIsolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean;
   isolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): void;
   /** Whether workers that poll get suspects first. */
   isIsolating(queue: QueueState): boolean;
-  isFreeForSuspect(taker: QueueConsumer): boolean;
-  suspectDelivered(state: ShardState, taker: QueueConsumer, chunk: ReferenceChunk, i: number): void;
+  isFreeForSuspect(consumer: QueueConsumer): boolean;
+  suspectDelivered(state: ShardState, consumer: QueueConsumer, chunk: ReferenceChunk, i: number): void;
   restoreHolders(state: ShardState, queue: QueueState): void;
   /** Whether the graceful shutdown of the consumer spares its messages after this one. */
   bearsEndAlone(consumer: QueueConsumer, storage: ChunkStorage, i: number): boolean;
@@ -46,14 +46,14 @@ export interface FailureRules {
 
 const RULES: FailureRules = {
   holdsBack: ({ circuit }) => circuit?.isOpen === true,
-  takerOfProbe: (_, queue, mayTake) => takerOfProbe(queue, mayTake),
+  consumerForProbe: (_, queue, mayTake) => consumerForProbe(queue, mayTake),
   probeMessage: (state, queue, _, mayHave) => probeMessage(state, queue, mayHave),
   probeDelivered: (state, queue, _, position) => probeDelivered(state, queue, position),
   mayIsolate,
   isolate: (_, queue, chunk, i) => isolate(queue, chunk, i),
   isIsolating: ({ messages }) => messages.suspects > 0,
   isFreeForSuspect,
-  suspectDelivered: (_, taker, chunk, i) => suspectDelivered(taker, chunk.storage!, i),
+  suspectDelivered: (_, consumer, chunk, i) => suspectDelivered(consumer, chunk.storage!, i),
   restoreHolders: (_, queue) => restoreHolders(queue),
   // Without isolation, the other messages would reach the delivery limit together with a poison message.
   bearsEndAlone: (consumer, storage, i) => !maySuspect(consumer, storage, i),

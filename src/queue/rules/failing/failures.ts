@@ -31,11 +31,11 @@ export const attemptOf = (
   { version }: ShardState,
   { worker, tag }: QueueConsumer,
   how: Settlement,
-  told: FailedAttempt | undefined,
+  reported: FailedAttempt | undefined,
 ): FailedAttempt | undefined =>
   how === Settlement.lost && version >= VERSIONS.failureReasons
     ? { worker: version >= VERSIONS.runtimes ? worker || tag : '', reason: LOST }
-    : told;
+    : reported;
 
 /** Records a failed attempt at a message that stays in its queue. */
 export function storeFailure(
@@ -60,7 +60,11 @@ export function storeFailure(
 
 /** A reason keeps its numbers if it is short and the queue has few reasons. The remaining room is left for reasons without numbers. */
 function sharedReason({ version }: ShardState, { reasons }: QueueFailures, reason: string): string {
-  if (version >= VERSIONS.v2_0_0 && shortened(reason, ALIKE_BYTES_MAX) === reason && reasons.hasSpareRoomFor(reason))
+  if (
+    version >= VERSIONS.v2_0_0 &&
+    shortened(reason, ALIKE_BYTES_MAX) === reason &&
+    reasons.hasSpareCapacityFor(reason)
+  )
     return reason;
   return version >= VERSIONS.v71 ? normalizeReason(reason) : withoutNumbers(reason);
 }

@@ -57,14 +57,14 @@ export function countCrash(consumer: QueueConsumer, storage: ChunkStorage, i: nu
  */
 export function mayIsolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean) {
   const isNeeded = queue.config.deliveryLimit !== undefined && queue.circuit?.isOpen !== true;
-  const isInOrder = queue.config.groupConcurrency !== undefined || (queue.grouped?.isFront(chunk, i) ?? true);
-  if (isNeeded && isInOrder && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
+  const isInOrder = queue.config.groupConcurrency !== undefined || (queue.grouped?.isHead(chunk, i) ?? true);
+  if (isNeeded && isInOrder && hasFreeSlotInGroup(queue, chunk, i, wasOut)) return true;
   state.tracker.touch(chunk);
   chunk.storage!.setCrashes(i, SUSPECT_CRASHES - 1);
   return false;
 }
 
-export function hasRoomInGroup({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
+export function hasFreeSlotInGroup({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
   const turn = turns?.turnWith(chunk, i);
   const concurrency = turns?.config.groupConcurrency;
   return turn === undefined || concurrency === undefined || turn.out - (wasOut ? 1 : 0) < concurrency;
@@ -77,22 +77,22 @@ export function isolate({ messages }: QueueState, chunk: ReferenceChunk, i: numb
 
 /** An operator does not process the messages that it takes. Suspects may outlast the delivery limit of their queue. */
 const isolates = ({ state, queue }: QueueConsumer): boolean =>
-  state !== 'taker' && queue!.config.deliveryLimit !== undefined;
+  state !== 'operator' && queue!.config.deliveryLimit !== undefined;
 
-export const isFreeForSuspect = (taker: QueueConsumer): boolean =>
-  !isolates(taker) ||
-  (taker.suspects === 0 && !taker.isBarred && taker.queue!.lastAttempts?.has(taker.worker) !== true);
+export const isFreeForSuspect = (consumer: QueueConsumer): boolean =>
+  !isolates(consumer) ||
+  (consumer.suspects === 0 && !consumer.isBarred && consumer.queue!.lastAttempts?.has(consumer.worker) !== true);
 
-/** Called before the taker gets a message that was in enough crashes. Its page must have been touched. */
-export function suspectDelivered(taker: QueueConsumer, storage: ChunkStorage, i: number): void {
-  if (taker.state === 'taker') return;
-  if (!isolates(taker) || storage.states[i] !== ReferenceState.suspect) {
+/** Called before the consumer gets a message that was in enough crashes. Its page must have been touched. */
+export function suspectDelivered(consumer: QueueConsumer, storage: ChunkStorage, i: number): void {
+  if (consumer.state === 'operator') return;
+  if (!isolates(consumer) || storage.states[i] !== ReferenceState.suspect) {
     storage.setCrashes(i, SUSPECT_CRASHES - 1);
     return;
   }
   reached('shard.suspect-delivered');
-  if (isLastAttempt(taker.queue!, storage, i)) storage.setCrashes(i, LAST_ATTEMPT);
-  hold(taker, storage, i);
+  if (isLastAttempt(consumer.queue!, storage, i)) storage.setCrashes(i, LAST_ATTEMPT);
+  hold(consumer, storage, i);
 }
 
 function hold(consumer: QueueConsumer, storage: ChunkStorage, i: number): void {
@@ -118,7 +118,7 @@ export function suspectSettled(state: ShardState, consumer: QueueConsumer, chunk
 
 function* heldSuspects({ consumers, messages, isStream }: QueueState) {
   for (const consumer of isStream ? [] : (consumers?.values() ?? [])) {
-    for (const position of consumer.state === 'taker' ? [] : consumer.unsettled.positions()) {
+    for (const position of consumer.state === 'operator' ? [] : consumer.unsettled.positions()) {
       const chunk = messages.chunkOfHeld(position);
       const i = chunk.slotOf(position);
       if (chunk.storage!.isSuspect(i)) yield { consumer, chunk, i };

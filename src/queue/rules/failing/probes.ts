@@ -5,7 +5,7 @@ import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { findTaker, firstInOrder } from './canary.ts';
+import { findConsumer, firstInOrder } from './canary.ts';
 import { isHalfOpen } from './circuit-breaker.ts';
 import { jitterOf } from './retry-pause.ts';
 
@@ -14,24 +14,27 @@ import { jitterOf } from './retry-pause.ts';
 /** The search for a probe ends after this number of messages (R21). */
 const SEARCH_MAX = 65_536;
 
-/** Whether the taker may have a message that needs this release. */
+/** Whether the consumer may have a message that needs this release. */
 export type MayHave = (need: string, isSuspect: boolean) => boolean;
 
 /** Draws the consumer of a probe. In fixed turns, a good message could always meet the broken one. */
-export function takerOfProbe(queue: QueueState, mayTake: (one: QueueConsumer) => boolean): QueueConsumer | undefined {
+export function consumerForProbe(
+  queue: QueueState,
+  mayTake: (one: QueueConsumer) => boolean,
+): QueueConsumer | undefined {
   const { isOpen, failures, probes } = queue.circuit!;
   const { consumers } = queue;
   if (consumers === undefined || (!isOpen && failures.size === 0)) return undefined;
   const drawn = isOpen ? [...consumers.values()].filter(one => one.canTake) : halfOpenAndSound(queue, mayTake);
   const at = Math.floor(jitterOf(probes) * drawn.length);
-  return findTaker(queue, [...drawn.slice(at), ...drawn.slice(0, at)], mayTake);
+  return findConsumer(queue, [...drawn.slice(at), ...drawn.slice(0, at)], mayTake);
 }
 
 /** The half-open consumers, if one may take a probe, and a sound one. Otherwise, a broken one would get each retry of a quiet queue. */
 function halfOpenAndSound(queue: QueueState, mayTake: (one: QueueConsumer) => boolean): QueueConsumer[] {
   const failed = Array.from(queue.circuit!.failures.keys(), serial => queue.consumers!.get(serial)!);
   const halfOpen = failed.filter(one => isHalfOpen(queue, one));
-  if (findTaker(queue, halfOpen, mayTake) === undefined) return [];
+  if (findConsumer(queue, halfOpen, mayTake) === undefined) return [];
   const sound = firstInOrder(queue, one => !isHalfOpen(queue, one) && mayTake(one));
   return sound === undefined ? halfOpen : [...halfOpen, sound];
 }

@@ -34,16 +34,16 @@ export function deadLettersDone(state: ShardState, { queue: id, how, numbers }: 
   if (done > 0) state.effects.deadLettersEnded.push({ id, config: box.config, how, count: done });
   if (queue !== undefined) {
     if (done > 0) countEnds(state, queue, how, done);
-    onDeadLetterRoom(state, queue);
+    onDeadLettersFreed(state, queue);
   } else closeDeadLetterBox(state, box);
 }
 
 /** Called when there is new room for dead letters: expired and surplus messages can leave, and those after them are delivered. */
-function onDeadLetterRoom(state: ShardState, queue: QueueState): void {
+function onDeadLettersFreed(state: ShardState, queue: QueueState): void {
   scheduleDeadline(state, queue);
   const hasSurplus = state.version >= VERSIONS.liveSettings && queue.config.length !== undefined;
   const { ready, waiting } = queue.messages;
-  const mayServe = state.version >= VERSIONS.v74 ? waiting > 0 : ready > 0 && queue.ringFront !== undefined;
+  const mayServe = state.version >= VERSIONS.v74 ? waiting > 0 : ready > 0 && queue.ringHead !== undefined;
   if (mayServe || hasSurplus) state.pending.touch(queue);
 }
 
@@ -51,23 +51,26 @@ function onDeadLetterRoom(state: ShardState, queue: QueueState): void {
 export function deadLettersStuck(state: ShardState, queue: QueueState): void {
   state.tracker.touch(queue.deadLetters!);
   queue.deadLetters!.movingUntilMs = 0;
-  onDeadLetterRoom(state, queue);
+  onDeadLettersFreed(state, queue);
 }
 
 /** Sets undeliverable dead letters aside, because others need the room. */
-export function setDeadLettersAside(state: ShardState, { queue: id, way, numbers }: CommandOf<'letters-aside'>): void {
+export function setDeadLettersAside(
+  state: ShardState,
+  { queue: id, cause, numbers }: CommandOf<'letters-aside'>,
+): void {
   const box = state.deadLetterBoxes.get(id);
   if (box === undefined) return;
   state.tracker.touch(box);
   for (const number of numbers) {
-    box.setAside(state.tracker, number, way);
-    state.hash.mix(number ^ way);
+    box.setAside(state.tracker, number, cause);
+    state.hash.mix(number ^ cause);
   }
   reached('shard.letters-aside');
   box.noteMovement(state, numbers.length);
   state.effects.addDeadLetters(id);
   const queue = state.queues.get(id);
-  if (queue !== undefined) onDeadLetterRoom(state, queue);
+  if (queue !== undefined) onDeadLettersFreed(state, queue);
 }
 
 function countEnds(state: ShardState, queue: QueueState, how: DeadLetterEnd, count: number): void {

@@ -60,7 +60,7 @@ export function releaseRow(state: ShardState, bundles: Bundles): void {
 
 /** Releases the rows of a purged or deleted stream. False: this `apply` has reached its limit. */
 function releaseRows(state: ShardState, { messages: { bundles } }: QueueState): boolean {
-  while (bundles !== undefined && bundles.start < bundles.front) {
+  while (bundles !== undefined && bundles.start < bundles.headRow) {
     if (state.dropsLeft <= 0) return false;
     state.dropsLeft--;
     releaseRow(state, bundles);

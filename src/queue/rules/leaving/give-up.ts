@@ -128,7 +128,7 @@ const losesNoDeadLetter = ({ deadLetter, failedTarget }: QueueConfig): boolean =
   (deadLetter ?? failedTarget)?.atMostOnce === false;
 
 /** Whether the room for dead letters is used up, and the queue may lose none. New messages could become further ones. */
-export const lacksRoomForDeadLetters = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
+export const isFullOfDeadLetters = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
   losesNoDeadLetter(config) && deadLetters?.isFull(state) === true;
 
 /** Whether consumers wait, because they give up messages faster than the dead letters leave. Publishers go on meanwhile. */

@@ -1,7 +1,7 @@
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { configOfDeadLetters, keepsLast, type QueueConfig } from '../../commands/queue-config.ts';
-import { WHOLE } from '../../state/canary-deployment.ts';
+import { FULL_SHARE } from '../../state/canary-deployment.ts';
 import { joinRing } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
@@ -59,7 +59,7 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
     for (const consumer of queue.consumers?.values() ?? []) joinRing(queue, consumer);
   }
   if (config.releaseStart === undefined)
-    for (const consumer of queue.consumers?.values() ?? []) registerRelease(state, queue, consumer, WHOLE);
+    for (const consumer of queue.consumers?.values() ?? []) registerRelease(state, queue, consumer, FULL_SHARE);
   if (config.sharedLimit !== settings.sharedLimit) changeLimit(state, queue);
   redirectDeadLetters(state, queue);
   changeHistory(state, queue);

@@ -30,7 +30,7 @@ export function restoreHeldMessageGroups({ grouped, totals }: QueueState): void 
   grouped.heldGroups = known.length < lists.length ? undefined : new Set(known.flat());
 }
 
-/** Called when the old shard has told its numbers. */
+/** Called when the old shard has reported its numbers. */
 export function holdMessageGroups(state: ShardState, queue: QueueState): void {
   const { grouped } = queue;
   const before = grouped?.heldGroups;
@@ -40,14 +40,14 @@ export function holdMessageGroups(state: ShardState, queue: QueueState): void {
   reached(before === undefined ? 'shard.groups-held' : 'shard.held-groups-told');
   // Until now, nothing was delivered, and the first message of each group was ready.
   // The list of another partition grows when a deferred message joins its group there.
-  const told = state.version >= VERSIONS.v72 ? new Set([...(before ?? []), ...now]) : (before ?? now);
-  for (const messageGroup of [...told].flatMap(held => grouped!.groupsOf(held))) {
+  const reported = state.version >= VERSIONS.v72 ? new Set([...(before ?? []), ...now]) : (before ?? now);
+  for (const messageGroup of [...reported].flatMap(held => grouped!.groupsOf(held))) {
     const isHeld = hasGroup(now, messageGroup);
     if (isHeld && hasGroup(before, messageGroup)) continue;
-    const front = grouped!.frontOf(messageGroup)!;
-    if (queue.turns !== undefined) updateOffersAt(state, queue, front);
+    const head = grouped!.headOf(messageGroup)!;
+    if (queue.turns !== undefined) updateOffersAt(state, queue, head);
     else if (isHeld) pauseOffered(state, queue, messageGroup, NEVER);
-    else takeTurnOf(state, queue, front);
+    else takeTurnOf(state, queue, head);
   }
   state.pending.touch(queue);
 }

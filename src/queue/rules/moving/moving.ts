@@ -186,7 +186,7 @@ function whyIndivisible(queue: QueueState, version: number): DepartureRefusal | 
   const { deduplication, delays } = config;
   // Tasks identify the messages that they take by their places (R31).
   const isTask = ({ state, isPseudo }: QueueConsumer): boolean =>
-    version >= VERSIONS.wholeAgain ? state === 'taker' : isPseudo;
+    version >= VERSIONS.wholeAgain ? state === 'operator' : isPseudo;
   for (const consumer of consumers?.values() ?? [])
     if (isTask(consumer) && consumer.unsettled.count > 0) return 'taken';
   if (delays === true) return 'messages';

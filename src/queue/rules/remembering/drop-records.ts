@@ -15,7 +15,7 @@ import { arrivalMs } from './history-copies.ts';
 
 /**
  * The records of a queue are the states of its ended jobs, their results, and its history. These rules delete records before their time.
- * `cluster/node-session/record-room.ts` decides when memory requires that. A command names a time, so it may be repeated or come late.
+ * `cluster/node-session/record-capacity.ts` decides when memory requires that. A command names a time, so it may be repeated or come late.
  * A history with bundles takes little memory, so it does not go with the states.
  */
 

@@ -8,7 +8,7 @@ import { IS_DELAYED_RETRY } from '../../pages/chunk-storage.ts';
 import type { EndPage } from '../../pages/end-page.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { lastMark } from './cancel-marks.ts';
+import { lastCancellation } from './cancellations.ts';
 
 /**
  * A job whose worker publishes its retries (`message/job-id.ts`) has several messages with one tracked id. If the retry is in the queue
@@ -17,7 +17,7 @@ import { lastMark } from './cancel-marks.ts';
  */
 
 /** Marks the failed attempt with which a message has given way to its retry. The record has all attempts at that message. */
-export const GAVE_WAY: MessageEnd = 'replaced';
+export const REPLACED_BY_RETRY: MessageEnd = 'replaced';
 
 export interface PublishedRetries {
   /** The number of attempts at earlier messages of the job. */
@@ -43,23 +43,23 @@ export function publishedRetries(
   if (version < VERSIONS.v73 || track === undefined || tracking === undefined) return undefined;
   const failed: FailedAttemptView[] = [];
   let [attempts, sinceMs] = [0, Number.NEGATIVE_INFINITY];
-  const earlierEnds = tracking.ends.places(id, timeMs, track);
+  const earlierEnds = tracking.ends.entriesOf(id, timeMs, track);
   if (hasEnded) earlierEnds.next();
-  for (const place of earlierEnds) {
-    const end = place.page.endAt(place.slot);
+  for (const entry of earlierEnds) {
+    const end = entry.page.endAt(entry.slot);
     if (!isRetried({ ...end, state: end.how }) || failed.length === RETRIES_COUNTED_MAX) {
-      sinceMs = place.page.timeAt(place.slot);
+      sinceMs = entry.page.timeAt(entry.slot);
       break;
     }
     attempts += end.attempts;
-    failed.push(attemptAt(place));
+    failed.push(attemptAt(entry));
   }
   const ends = failed.length;
-  for (const place of tracking.attempts?.places(id, timeMs, { ...track, idsMax: ATTEMPTS_MAX }) ?? []) {
-    if (place.page.timeAt(place.slot) <= sinceMs || failed.length === RETRIES_COUNTED_MAX) break;
-    const attempt = place.page.endAt(place.slot);
-    if (attempt.how === GAVE_WAY) attempts += attempt.attempts;
-    failed.push(attemptAt(place));
+  for (const entry of tracking.attempts?.entriesOf(id, timeMs, { ...track, idsMax: ATTEMPTS_MAX }) ?? []) {
+    if (entry.page.timeAt(entry.slot) <= sinceMs || failed.length === RETRIES_COUNTED_MAX) break;
+    const attempt = entry.page.endAt(entry.slot);
+    if (attempt.how === REPLACED_BY_RETRY) attempts += attempt.attempts;
+    failed.push(attemptAt(entry));
   }
   return attempts === 0 ? undefined : { attempts, failed: failed.reverse().sort((a, b) => a.atMs - b.atMs), ends };
 }
@@ -86,10 +86,10 @@ export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: 
   const last = tracking!.ends.find(id, state.timeMs, config.track);
   if (!tracking!.living.knows(id) && (last === undefined || isFinal(last))) return false;
   // An attempt that is cancelled and submitted again leaves no end.
-  const mark = lastMark(state, queue, id);
+  const mark = lastCancellation(state, queue, id);
   if (mark?.how === 'lifted' && mark.atMs > sinceMs) return true;
   let seen = 0;
-  for (const end of tracking!.ends.places(id, state.timeMs, config.track)) {
+  for (const end of tracking!.ends.entriesOf(id, state.timeMs, config.track)) {
     if (end.page.timeAt(end.slot) < sinceMs) return false;
     if (isFinal(end) || ++seen === RETRIES_COUNTED_MAX) return true;
   }

@@ -6,13 +6,13 @@ import { resultsId } from '../../commands/histories.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 
-/** The ways in which an id can have a result. */
+/** The modes in which an id can have a result. */
 export const STORED_MODES = [ResultMode.final, ResultMode.kept, ResultMode.ofMessage] as const;
 export type StoredMode = (typeof STORED_MODES)[number];
 /** The first result that an id has counts. A kept one removes that of the message, so it is the older one if both exist. */
 const LATEST_FIRST = [ResultMode.final, ResultMode.ofMessage, ResultMode.kept] as const;
 
-/** The id under which a result is stored. It tells the way, so the references of results need no field for it. */
+/** The id under which a result is stored. It tells the mode, so the references of results need no field for it. */
 export const keyOf = ([first, second, third]: Digest, mode: StoredMode): Digest => [
   first,
   second,

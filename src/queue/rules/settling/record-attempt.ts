@@ -18,7 +18,7 @@ const FREE_RELEASES = 2;
 export function recordAttempt(state: ShardState, fate: Fate): void {
   const { timeMs } = state;
   const { kind, consumer, chunk, i, outcome, failure: attempt } = fate;
-  if (consumer.state === 'taker') return;
+  if (consumer.state === 'operator') return;
   const queue = consumer.queue!;
   queue.attempts ??= new RecentAttempts();
   const { attempts } = queue;

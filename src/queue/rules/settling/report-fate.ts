@@ -25,7 +25,7 @@ export function reportFate(state: ShardState, fate: Fate, terms: SettleTerms): v
     if (queue.permits !== undefined) queue.permits.returned++;
   }
   if (isWatchedByCircuit(fate)) learnForCircuit(state, fate);
-  if (queue.canary !== undefined && consumer.state !== 'taker') countWork(state, queue, consumer, outcome);
+  if (queue.canary !== undefined && consumer.state !== 'operator') countWork(state, queue, consumer, outcome);
   if (chunk.storage!.tracked !== undefined) trackFate(state, fate);
 }
 

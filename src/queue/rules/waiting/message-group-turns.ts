@@ -55,11 +55,11 @@ export function takeTurn(
   if (turn === undefined) return;
   if (!wasOut) turns.handedOut(turn, chunk.positionAt(i));
   if (turns.isFair) {
-    const front = turns.frontOf(turn.messageGroup)!;
-    const frontChunk = turns.chunkOfHeld(front);
-    state.tracker.touch(frontChunk);
+    const head = turns.headOf(turn.messageGroup)!;
+    const headChunk = turns.chunkOfHeld(head);
+    state.tracker.touch(headChunk);
     state.tracker.touch(queue);
-    frontChunk.storage!.turnColumn()[frontChunk.slotOf(front)] = ++turns.lastTurn;
+    headChunk.storage!.turnColumn()[headChunk.slotOf(head)] = ++turns.lastTurn;
   }
   updateOffers(state, queue, turn);
   // After a suspect, or a change of settings, another message may be ready already.
@@ -106,7 +106,7 @@ export function updateOffers(state: ShardState, queue: QueueState, turn: Message
   const turns = queue.turns!;
   for (;;) {
     const { offered } = turn;
-    const room = turns.roomOf(turn);
+    const room = turns.freeSlotsOf(turn);
     const next = turns.nextOf(turn);
     const last = offered.at(-1) ?? -1;
     if (offered.length > room || (offered.length === room && next < last)) {
@@ -129,8 +129,8 @@ export function updateOffersAt(state: ShardState, queue: QueueState, position: n
   const turn = queue.turns.turnWith(chunk, chunk.slotOf(position));
   updateOffers(state, queue, turn);
   // Earlier messages may have taken the place of a suspect.
-  const hasPlace = turn === undefined || turn.offered.includes(position) || state.version < VERSIONS.neededReleases;
-  if (!hasPlace) setReadyTime(state, queue, position, NEVER);
+  const hasSlot = turn === undefined || turn.offered.includes(position) || state.version < VERSIONS.neededReleases;
+  if (!hasSlot) setReadyTime(state, queue, position, NEVER);
 }
 
 /** Called when the rate of message groups has changed. */
@@ -143,8 +143,8 @@ export function pauseOffered(state: ShardState, queue: QueueState, messageGroup:
   for (const position of queue.turns?.turnOf(messageGroup)?.offered ?? [])
     setReadyTime(state, queue, position, untilMs);
   if (queue.turns !== undefined || state.version < VERSIONS.returnedToLateGroup) return;
-  const front = queue.grouped?.frontOf(messageGroup);
-  if (front !== undefined && queue.messages.isReady(front)) setReadyTime(state, queue, front, untilMs);
+  const head = queue.grouped?.headOf(messageGroup);
+  if (head !== undefined && queue.messages.isReady(head)) setReadyTime(state, queue, head, untilMs);
 }
 
 /** Makes a waiting message ready from `untilMs` on; `NEVER`: it waits for others. An expired one stays as it is, and leaves the queue. */

@@ -11,15 +11,15 @@ import { takeTurnOf } from './waiting.ts';
 export const arrivingGroup = ({ arriving }: ShardState, { config }: QueueState): number | undefined =>
   arriving.messageGroups?.find(({ header }) => header === config.groupHeader)?.number;
 
-/** Adds the last message of the queue, which is at `position`, to the end of the group that its publisher has told. */
+/** Adds the last message of the queue, which is at `position`, to the end of the group that its publisher has reported. */
 export function joinMessageGroup(
   state: ShardState,
   queue: QueueState,
   position: number,
-  told: number | undefined,
+  reported: number | undefined,
   isBarrier: boolean,
 ): void {
-  const messageGroup = told && queue.grouped!.numberFor(told, state.version >= VERSIONS.v72);
+  const messageGroup = reported && queue.grouped!.numberFor(reported, state.version >= VERSIONS.v72);
   if (queue.circuit !== undefined && messageGroup !== undefined)
     failureRulesOf(state).beforeJoiningGroup?.(state, queue, messageGroup);
   if (queue.turns !== undefined) joinTurn(queue.turns, position, messageGroup, isBarrier);

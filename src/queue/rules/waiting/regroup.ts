@@ -50,7 +50,7 @@ function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChu
   const messageGroup = storage.messageGroupOf(i);
   const isCurrent = chunk.generation === list.generation;
   const isSuspect = storage.states[i] === ReferenceState.suspect && state.version >= VERSIONS.v72;
-  if (isSuspect && isCurrent && !hasPlaceInGroup(queue, chunk, i)) wake(state, queue, position);
+  if (isSuspect && isCurrent && !hasSlotInGroup(queue, chunk, i)) wake(state, queue, position);
   const now = storage.states[i];
   const isOffered = now === ReferenceState.ready || now === ReferenceState.paced || now === ReferenceState.reserved;
   state.tracker.touch(chunk);
@@ -58,11 +58,11 @@ function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChu
   if (list.isReady(position)) rescheduleExpiry(list, position, storage.times?.[i] ?? NEVER);
   list.adopt(chunk, i);
   if (list.hasTurns) updateOffers(state, queue, list.turnOf(messageGroup));
-  else if (messageGroup !== 0 && list.frontOf(messageGroup) === position) takeTurnOf(state, queue, position);
+  else if (messageGroup !== 0 && list.headOf(messageGroup) === position) takeTurnOf(state, queue, position);
 }
 
 /** Whether the new concurrency lets a message run beside the earlier ones of its group, which are lined up already. */
-function hasPlaceInGroup({ grouped, config }: QueueState, chunk: ReferenceChunk, i: number): boolean {
-  if (config.groupConcurrency === undefined) return grouped!.isFront(chunk, i);
+function hasSlotInGroup({ grouped, config }: QueueState, chunk: ReferenceChunk, i: number): boolean {
+  if (config.groupConcurrency === undefined) return grouped!.isHead(chunk, i);
   return (grouped!.turnOf(chunk.storage!.messageGroupOf(i))?.out ?? 0) < config.groupConcurrency;
 }

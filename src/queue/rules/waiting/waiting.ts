@@ -18,7 +18,7 @@ export function turnMs(queue: QueueState, chunk: ReferenceChunk, i: number): num
   // With turns, `updateOffers` decides this when the message waits.
   if (turns !== undefined) return chunk.storage!.messageGroupOf(i) === 0 ? 0 : NEVER;
   if (hasGroup(grouped.heldGroups, chunk.storage!.messageGroupOf(i))) return NEVER;
-  return grouped.isFront(chunk, i) ? (pace?.pauseEndMs(chunk.storage!.messageGroupOf(i)) ?? 0) : NEVER;
+  return grouped.isHead(chunk, i) ? (pace?.pauseEndMs(chunk.storage!.messageGroupOf(i)) ?? 0) : NEVER;
 }
 
 /** Makes a message wait for its group's turn. No consumer may have it, and it must not count as ready. */

@@ -33,7 +33,7 @@ export const isHalfOpen = ({ circuit, config }: ModelQueue, consumer: ModelConsu
   circuit !== undefined && (circuit.failures.get(consumer) ?? 0) >= config.circuitBreaker!;
 
 /** Whether circuit breakers ignore the consumer. */
-export const isExempt = ({ state }: Pick<ModelConsumer, 'state'>): boolean => state === 'taker';
+export const isExempt = ({ state }: Pick<ModelConsumer, 'state'>): boolean => state === 'operator';
 
 /** Whether the queue gives the consumer probes only. */
 export const isHeldBack = (queue: ModelQueue, consumer: ModelConsumer): boolean =>

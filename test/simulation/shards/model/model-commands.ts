@@ -321,7 +321,7 @@ export class ModelCommands {
       return { kind: 'consumer-exists' };
     if (chosen === undefined && this.#queues.returns.holdsBack(queue)) return { kind: 'late' };
     const areNamed = this.#queues.version >= VERSIONS.namedMessages;
-    const state = isOperator || (areNamed && chosen !== undefined) ? 'taker' : 'getter';
+    const state = isOperator || (areNamed && chosen !== undefined) ? 'operator' : 'getter';
     const credit = { prefetch: 0, deliverThrough: 0, bytesThrough: 0 };
     const added = { id, tag: '', worker, isExclusive: false, priority: 0, cursor: -1, state, credit } as const;
     const getter = known ?? newConsumer(session, queue, added);

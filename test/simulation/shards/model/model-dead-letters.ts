@@ -96,15 +96,15 @@ export class ModelDeadLetters {
   isFull(id: QueueId, timeMs: number): boolean {
     const deadLetters = this.#inRoom(id);
     if (deadLetters.length >= this.#max) return true;
-    return !this.#hasRoomForExpired(id) && timeMs - deadLetters[0]!.timeMs >= STUCK_MS;
+    return !this.#hasCapacityForExpired(id) && timeMs - deadLetters[0]!.timeMs >= STUCK_MS;
   }
 
   /** Whether what has expired may leave its queue now. */
   mayExpire({ id, config }: ModelQueue): boolean {
-    return config.deadLetter === undefined || config.deadLetter.atMostOnce || this.#hasRoomForExpired(id);
+    return config.deadLetter === undefined || config.deadLetter.atMostOnce || this.#hasCapacityForExpired(id);
   }
 
-  #hasRoomForExpired(id: QueueId): boolean {
+  #hasCapacityForExpired(id: QueueId): boolean {
     return this.#inRoom(id).length < this.#max * 0.9;
   }
 

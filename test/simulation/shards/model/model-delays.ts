@@ -41,7 +41,7 @@ export function suspectsFor({ suspects, consumers, config }: ModelQueue, worker:
     worker.suspect !== undefined ||
     worker.isBarred ||
     consumers.some(other => other.isAlone && other.worker === worker.worker);
-  if (isBusy && worker.state !== 'taker' && config.deliveryLimit !== undefined) return [];
+  if (isBusy && worker.state !== 'operator' && config.deliveryLimit !== undefined) return [];
   return suspects.filter(one => suits(worker, one)).sort((a, b) => a.place - b.place);
 }
 

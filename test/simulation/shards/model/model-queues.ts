@@ -198,10 +198,10 @@ export class ModelQueues {
     else {
       const isSuspect = queue.suspects.includes(message);
       const { deliveryLimit } = queue.config;
-      if (consumer.state !== 'taker' && isSuspect && deliveryLimit !== undefined) {
+      if (consumer.state !== 'operator' && isSuspect && deliveryLimit !== undefined) {
         consumer.suspect = message;
         consumer.isAlone = message.attempts - message.pardons >= deliveryLimit;
-      } else if (consumer.state !== 'taker') message.losses = Math.min(message.losses, SUSPECT_CRASHES - 1);
+      } else if (consumer.state !== 'operator') message.losses = Math.min(message.losses, SUSPECT_CRASHES - 1);
       if (isSuspect) queue.suspects.splice(queue.suspects.indexOf(message), 1);
       else queue.ready.splice(queue.ready.indexOf(message), 1);
       this.counters.ready--;

@@ -111,7 +111,7 @@ export class ModelReturns {
   #close(consumer: ModelConsumer): boolean {
     const ended = this.#queues.version >= VERSIONS.delayedMessages ? Settlement.lost : Settlement.return;
     const isNodeLost = consumer.session.isEnded && this.#queues.version >= VERSIONS.v75;
-    const how = consumer.state === 'taker' || isNodeLost ? Settlement.spared : ended;
+    const how = consumer.state === 'operator' || isNodeLost ? Settlement.spared : ended;
     const isDone = this.#end(consumer, { how }, 1, consumer.last, NO_TERMS);
     if (isDone) this.#queues.forget(consumer);
     return isDone;

@@ -190,7 +190,8 @@ export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, deadL
 });
 
 /** Whether the consumer only stands for single messages that were taken one by one. */
-export const isPseudo = ({ state }: Pick<ModelConsumer, 'state'>): boolean => state === 'getter' || state === 'taker';
+export const isPseudo = ({ state }: Pick<ModelConsumer, 'state'>): boolean =>
+  state === 'getter' || state === 'operator';
 
 export interface ModelConsumer {
   /** The first offset that a reader may get. */

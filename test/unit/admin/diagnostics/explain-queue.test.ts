@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { explainQueue } from '../../../../src/admin/diagnostics/explain-queue.ts';
-import type { AskLeader } from '../../../../src/broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../../../src/broker/operators/leader-queries.ts';
 import type { QueueRecord } from '../../../../src/broker/records/topology-records.ts';
 import { groupId } from '../../../../src/lib/ids.ts';
 import { localManagement } from '../../../harness/broker/management.ts';
@@ -16,8 +16,8 @@ async function explained(ask: () => unknown) {
   const state = await management.state();
   const shards = [{ id: 3, replicas: ['warren-0', 'warren-1', 'warren-2'] }] as never;
   const lists = { clientsOf: async () => new Map() } as never;
-  const questions = { ask: (async () => ask()) as AskLeader, lists };
-  const found = explainQueue({ questions, clock, state: async () => ({ ...state, shards }) }, queue as QueueRecord);
+  const queries = { ask: (async () => ask()) as AskLeader, lists };
+  const found = explainQueue({ queries, clock, state: async () => ({ ...state, shards }) }, queue as QueueRecord);
   for (let i = 0; i < 10; i++) {
     await new Promise(resolve => setImmediate(resolve));
     clock.advance(1_000);

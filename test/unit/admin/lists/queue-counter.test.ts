@@ -5,7 +5,7 @@ import type { NodeId, QueueId } from '../../../../src/lib/ids.ts';
 import { COUNTED } from '../../../harness/broker/management.ts';
 import { declareQueueIn, emptyTopology } from '../../../harness/broker/metadata.ts';
 
-/** Counts the queues of a list while the leader of `changing` is missing for some questions. */
+/** Counts the queues of a list while the leader of `changing` is missing for some queries. */
 function listOf(missing: number) {
   const { topology } = emptyTopology();
   const [calm, changing] = ['calm', 'changing'].map(name => declareQueueIn(topology, name).id);
@@ -23,7 +23,7 @@ function listOf(missing: number) {
   };
   const counter = new QueueCounter({
     gateway: { topology },
-    questions: { lists: { queueStatistics } as never },
+    queries: { lists: { queueStatistics } as never },
     clock: { after },
   });
   return { calm: calm!, changing: changing!, counter, asked, pauses, topology };

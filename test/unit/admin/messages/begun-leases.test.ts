@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { BegunLeases } from '../../../../src/admin/messages/begun-leases.ts';
-import type { Asked, AskLeader } from '../../../../src/broker/operators/leader-questions.ts';
+import type { Asked, AskLeader } from '../../../../src/broker/operators/leader-queries.ts';
 import type { QueueRecord } from '../../../../src/broker/records/topology-records.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
@@ -11,7 +11,7 @@ it('asks the leader once in two seconds for each queue', async () => {
   const asked: unknown[] = [];
   let ids: number[] = [];
   const ask = async (_name: string, { id }: Asked) => asked.push(id) && ids;
-  const leases = new BegunLeases({ clock, questions: { ask: ask as AskLeader } });
+  const leases = new BegunLeases({ clock, queries: { ask: ask as AskLeader } });
   await Promise.all([1, 1, 2].map(id => leases.of(queue(id))));
   ids = [7];
   clock.advance(1_999);

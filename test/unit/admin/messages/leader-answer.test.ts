@@ -11,12 +11,12 @@ async function askedBefore(leaderMs: number) {
   };
   const ask = async () => (nowMs < leaderMs ? undefined : ({ found: 'half' } as never));
   const home = { kind: 'shard', group: 1 } as never;
-  const deps = { questions: { ask }, clock: { after } };
+  const deps = { queries: { ask }, clock: { after } };
   const answer = await leaderAnswer(deps, 'message-progress', { home, name: 'q' }, { position: 1 });
   return answer.ok ? answer.value.found : answer.error;
 }
 
-it('a question waits for the next leader, but not for ever', async () => {
+it('a query waits for the next leader, but not for ever', async () => {
   expect(await askedBefore(2_000)).toBe('half');
   expect(await askedBefore(60_000)).toMatchObject({ code: 'unavailable' });
 });

@@ -66,7 +66,7 @@ it('the state of a message is known while another queue has no leader', async ()
   expect(cancelled.answer).toMatchObject({ found: ['cancelled'], silent: [] });
 });
 
-it('a question does not wait for a queue that loses its leader meanwhile', async () => {
+it('a query does not wait for a queue that loses its leader meanwhile', async () => {
   const asked = ask('job');
   gateway.stalled.add('volatile');
   await gateway.settle();

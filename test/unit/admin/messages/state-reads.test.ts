@@ -4,7 +4,7 @@ import { withResults } from '../../../../src/admin/messages/message-results.ts';
 import { StateReads } from '../../../../src/admin/messages/state-reads.ts';
 import { findWorkflow } from '../../../../src/admin/messages/workflow-search.ts';
 import { SessionAccess } from '../../../../src/broker/access/session-access.ts';
-import type { AskLeader } from '../../../../src/broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../../../src/broker/operators/leader-queries.ts';
 import type { ResultOfDelivery } from '../../../../src/broker/port/broker.ts';
 import { encodeProperties } from '../../../../src/message/properties.ts';
 import { table, text } from '../../../harness/broker/metadata.ts';
@@ -35,7 +35,7 @@ async function settle(how: 'settle' | 'fail'): Promise<void> {
   await gateway.settle();
 }
 
-/** Dependencies with which `change` happens after the first read of a state, and before the next question. */
+/** Dependencies with which `change` happens after the first read of a state, and before the next query. */
 function changingOnce(change: () => Promise<unknown>) {
   const node = { replicas: { metadata: { machine: gateway } } };
   const answers = leaderAnswers(node as never, { clock: gateway.clock } as never);
@@ -44,12 +44,12 @@ function changingOnce(change: () => Promise<unknown>) {
     await changes.shift()?.();
     return answers[name](gateway.leader('shard'), { ...request, queue: id } as never);
   }) as AskLeader;
-  return { gateway, clock: gateway.clock, questions: { ask } };
+  return { gateway, clock: gateway.clock, queries: { ask } };
 }
 
-async function answered<Answer>(question: Promise<Answer>): Promise<Answer> {
+async function answered<Answer>(query: Promise<Answer>): Promise<Answer> {
   let isOver = false;
-  const answer = question.finally(() => {
+  const answer = query.finally(() => {
     isOver = true;
   });
   while (!isOver) await gateway.settle();

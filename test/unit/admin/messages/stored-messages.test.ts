@@ -10,8 +10,8 @@ it('a backup is restored into all partitions of a queue, whose length limit then
   begin();
   const client = await Client.connect();
   await client.declare('q', { arguments: table({ 'x-parts': int(3), 'x-max-length': int(30) }) });
-  const questions = { ask: async () => undefined, homes: () => [], shards: () => [] };
-  const storer = new StoredMessages({ gateway, questions, clock }).storer();
+  const queries = { ask: async () => undefined, homes: () => [], shards: () => [] };
+  const storer = new StoredMessages({ gateway, queries, clock }).storer();
   const out = new ByteWriter(100);
   const nothing = new Uint8Array(0);
   writeMessageBlock(out, { exchange: nothing, routingKey: nothing, properties: encodeProperties({}), body: [nothing] });

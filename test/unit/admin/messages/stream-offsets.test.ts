@@ -9,7 +9,7 @@ const at = (position: number, continues = false): StoredPiece => ({ ...GONE, gon
 
 it('translates each offset to the last saved message up to it, also if retention overtakes the backup', async () => {
   const offsets = Object.entries({ truncated: 9, first: 10, lost: 12, skipped: 15, large: 20, beyond: 99 });
-  const deps = { questions: { ask: async () => ({ offsets }) } } as unknown as AskingDependencies;
+  const deps = { queries: { ask: async () => ({ offsets }) } } as unknown as AskingDependencies;
   async function* pages() {
     for (const value of [[at(10), at(11)], [at(12, true)], [GONE], [at(20, true)], [at(20), at(21)]])
       yield { ok: true, value } as const;

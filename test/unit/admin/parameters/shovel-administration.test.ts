@@ -242,7 +242,7 @@ describe('a shovel', () => {
     let consent = '';
     const shovels = new ShovelAdministration({
       gateway,
-      questions: {
+      queries: {
         running: async () => [{ ...PLACE, ...progress, state: 'running', consent, node: gateway.self.node }] as never,
       },
       nodeName: () => 'warren-0',

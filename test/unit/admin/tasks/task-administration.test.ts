@@ -19,7 +19,7 @@ beforeEach(() => {
   let last = 0;
   tasks = new TaskAdministration({
     gateway,
-    questions: {
+    queries: {
       running: async () => {
         await meanwhile();
         return [

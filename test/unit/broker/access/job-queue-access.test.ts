@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { isWritable } from '../../../../src/broker/access/job-queue-ways.ts';
+import { isWritable } from '../../../../src/broker/access/job-queue-routes.ts';
 import { SessionAccess } from '../../../../src/broker/access/session-access.ts';
 import { StoredIdentity } from '../../../../src/broker/access/stored-users.ts';
 import { redriveTarget } from '../../../../src/broker/operators/redrive-target.ts';
@@ -135,7 +135,7 @@ describe('dead letters that pass a named exchange', () => {
     bind('mails.x', 'mails.old');
     const { jobQueues } = new SessionAccess({ identity: mailer.identity, vhost: '/' }, gateway);
     expect(jobQueues.target('mails.hop')).toMatchObject(REFUSED);
-    expect(jobQueues.deadLetterWay({ exchange: '', routingKey: 'mails.hop' })).toMatchObject(REFUSED);
+    expect(jobQueues.deadLetterRoute({ exchange: '', routingKey: 'mails.hop' })).toMatchObject(REFUSED);
     const death = table({ queue: text('mails.hop'), exchange: text(''), reason: text('rejected') });
     const headers = table({ 'x-death': { type: 'array', value: [{ type: 'table', value: death }] } });
     const move = { vhost: '/', from: 0, writable: jobQueues.writable() };

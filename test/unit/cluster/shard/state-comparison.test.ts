@@ -44,7 +44,7 @@ it('reports once that two replicas differ and it is unknown which is right', () 
     return new StateComparison({
       replica: () => ({
         driver: { raft: { ...raft, membership, transferLeadership: () => false } },
-        machine: { markOf: index => ({ index, hash: id }) },
+        machine: { hashSampleOf: index => ({ index, hash: id }) },
       }),
       send: (to, _kind, _group, payload) => comparisons[to - 1]!.received(id, group, payload.slice()),
       monotonicMs: () => 1_000,

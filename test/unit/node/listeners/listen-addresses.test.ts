@@ -2,7 +2,7 @@ import { connect, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { ClientListener } from '../../../../src/node/listeners/client-listener.ts';
 import { listenAddresses } from '../../../../src/node/listeners/listen-addresses.ts';
-import { connectionRoom } from '../../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
 import { freePort } from '../../../harness/nodes/free-port.ts';
 import { valueOrError } from '../../../harness/results.ts';
 

@@ -13,7 +13,7 @@ import { saslOutcome } from '../../../../src/protocols/amqp10/login.ts';
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { framesOf, greeting } from '../../../harness/clients/amqp10-frames.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
 import { RheaClient } from '../../../harness/clients/rhea-client.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 

@@ -2,7 +2,7 @@ import { Client, credentials, status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import { OPERATOR_CONNECTIONS } from '../../../../src/protocols/grpc/grpc-server.ts';
 import { invalidArgument, toServiceError } from '../../../../src/protocols/grpc/status.ts';
-import { connectionRoom } from '../../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
 import { errorInfoOf, loginMetadata } from '../../../harness/clients/grpc-client.ts';
 import { consuming, GrpcPort, message } from '../../../harness/clients/grpc-port.ts';
 

@@ -7,7 +7,7 @@ import { MqttServer } from '../../../../src/protocols/mqtt/mqtt-server.ts';
 import { stompServer } from '../../../../src/protocols/stomp/stomp-server.ts';
 import { begin, Client, clock, gateway, service } from '../../../harness/broker/session-client.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
 import { CONNECT, RawMqttClient } from '../../../harness/clients/mqtt-client.ts';
 import { RawStompClient } from '../../../harness/clients/stomp-client.ts';
 

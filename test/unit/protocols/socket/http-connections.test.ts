@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { expect, it } from 'vitest';
 import { HttpConnections } from '../../../../src/protocols/socket/http-connections.ts';
-import { connectionRoom } from '../../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
 
 const MAX = 4;
 

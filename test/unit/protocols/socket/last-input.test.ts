@@ -6,7 +6,7 @@ import { LAST_INPUT_MS } from '../../../../src/protocols/socket/last-input.ts';
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { expectTranscript, openConnection } from '../../../harness/clients/amqp-transcript.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
 import { HELLO_BYTES, spoken } from '../../../harness/clients/raw-amqp-client.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 

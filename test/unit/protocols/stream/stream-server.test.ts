@@ -3,7 +3,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { NOT_SERVING } from '../../../../src/broker/port/broker-error.ts';
 import { newProgress } from '../../../../src/broker/port/stream.ts';
-import { ConnectionRoom } from '../../../../src/lib/connection-room.ts';
+import { ConnectionSlots } from '../../../../src/lib/connection-slots.ts';
 import { Code, Key } from '../../../../src/protocols/stream/spec.ts';
 import { streamServer } from '../../../../src/protocols/stream/stream-server.ts';
 import { begin, Client, clock, gateway, service } from '../../../harness/broker/session-client.ts';
@@ -52,7 +52,7 @@ beforeEach(async () => {
       advertised: { plain: own, tls: own },
       limits: { frameBytesMax: 1024 * 1024, heartbeatSeconds: 0 },
     },
-    { broker: service, clock, logger, room: new ConnectionRoom({ connectionsMax: 2, advice: '' }, { clock, logger }) },
+    { broker: service, clock, logger, room: new ConnectionSlots({ connectionsMax: 2, advice: '' }, { clock, logger }) },
   );
   const server = createServer(socket => connections.accept(socket)).listen(0, '127.0.0.1');
   await once(server, 'listening');

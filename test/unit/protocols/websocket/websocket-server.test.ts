@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
 import type { WebSocketStream } from '../../../../src/protocols/websocket/web-socket-stream.ts';
 import { WebSocketServer } from '../../../../src/protocols/websocket/websocket-server.ts';
-import { connectionRoom } from '../../../harness/clients/connection-room.ts';
+import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
 const ROOM = 2;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { CANARY_ENDS_MIN, CANARY_MS_MIN, CANARY_STEPS } from '../../../../src/queue/commands/limits.ts';
-import { CanaryDeployment, WHOLE } from '../../../../src/queue/state/canary-deployment.ts';
+import { CanaryDeployment, FULL_SHARE } from '../../../../src/queue/state/canary-deployment.ts';
 import { FIRST_SEED, runs, shareOf } from '../../../harness/runs.ts';
 
 const DEPLOYS = runs(1_000);
@@ -16,11 +16,11 @@ const dice = (seed: number) => (): number => {
 /** Deploys a release beside one without a past. Returns the jobs that it had when it was stopped; undefined if it was not. */
 function deploy(random: () => number, perMinute: number, oldRate: number, newRate: number): number | undefined {
   const canary = new CanaryDeployment();
-  canary.add('old', WHOLE, 0);
+  canary.add('old', FULL_SHARE, 0);
   canary.add('new', 5, 0);
   const [old, own] = [canary.known.get('old')!, canary.known.get('new')!];
-  for (let job = 0; own.share < WHOLE; job++) {
-    const taker = canary.hasRoom(own) ? own : old;
+  for (let job = 0; own.share < FULL_SHARE; job++) {
+    const taker = canary.hasCapacity(own) ? own : old;
     const isFailure = random() < (taker === own ? newRate : oldRate);
     canary.deliveries++;
     taker.given++;

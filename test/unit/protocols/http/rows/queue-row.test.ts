@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { QueueRow } from '../../../../../src/admin/rows/cluster-questions.ts';
+import type { QueueRow } from '../../../../../src/admin/rows/cluster-queries.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../../../../src/admin/rows/queue-numbers.ts';
 import { ANSWER_SCHEMAS } from '../../../../../src/gen/answer-schemas.ts';
 import type { Schema } from '../../../../../src/protocols/http/open-api.ts';

@@ -145,7 +145,7 @@ it('frees the id of a cancelled job once, and only on request, unless the job ha
 it('cancels the submission of a revoked job, also after a restore, but not its replay', () => {
   const old = queueWith();
   old.run(cancel(7, true), cancel(8));
-  const { marks } = old.driver.machine.browser.knownMarks(QUEUE, 0);
+  const { marks } = old.driver.machine.browser.knownCancellations(QUEUE, 0);
   const { run, state } = queueWith();
   run(out => writeCommand(out, { kind: 'remember-marks', queue: QUEUE, marks }), send('pay'));
   expect(state()).toBe('cancelled');
@@ -167,7 +167,7 @@ it.each([
   expect([state(), counts().deadLetters]).toEqual(['cancelled', deadLetters]);
   run(send('pay'));
   expect(state()).toBe('cancelled');
-  expect(driver.machine.browser.knownMarks(QUEUE, 0).marks[0]).toMatchObject({ how: 'revoked' });
+  expect(driver.machine.browser.knownCancellations(QUEUE, 0).marks[0]).toMatchObject({ how: 'revoked' });
 });
 
 it('keeps a mark for the time of x-track, although all states are older', () => {

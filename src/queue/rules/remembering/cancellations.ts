@@ -1,9 +1,9 @@
 import type { Digest } from '../../../lib/digest.ts';
 import type { QueueId } from '../../../lib/ids.ts';
 import { REMEMBERED_MAX } from '../../commands/limits.ts';
-import type { CancelMark, KnownMark } from '../../commands/message-status.ts';
-import { type IdWindowLimits, marksMsOf, type QueueConfig } from '../../commands/queue-config.ts';
-import { MarkPage } from '../../pages/mark-page.ts';
+import type { Cancellation, KnownCancellation } from '../../commands/message-status.ts';
+import { cancellationsMsOf, type IdWindowLimits, type QueueConfig } from '../../commands/queue-config.ts';
+import { CancellationPage } from '../../pages/cancellation-page.ts';
 import { IdWindow, idAt } from '../../state/id-window.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
@@ -12,32 +12,45 @@ import { scheduleDeadline } from '../next-deadline.ts';
 /** The marks that a queue with `x-track` keeps of cancelled jobs. `queue/rules/settling/cancellation.ts` has their meaning. */
 
 /** A queue also has the marks of the jobs of other queues, so it keeps this many even with a lower `x-track-max`. */
-const MARKS_MIN = 100_000;
+const CANCELLATIONS_MIN = 100_000;
 /** The search for a cancellation ends after this number of later marks of its job (R21). It then counts as lifted. */
 const SEARCH_MAX = 10_000;
 
 const limitsOf = (config: QueueConfig): IdWindowLimits => ({
-  ms: marksMsOf(config),
-  idsMax: Math.max(config.track!.idsMax, MARKS_MIN),
+  ms: cancellationsMsOf(config),
+  idsMax: Math.max(config.track!.idsMax, CANCELLATIONS_MIN),
 });
 
 /** The marks of a queue, which are created when the first one needs them. `pages`: those of a checkpoint. */
-export function openMarks({ id, tracking }: QueueState, pages?: readonly MarkPage[]): IdWindow<MarkPage> {
-  tracking!.cancels ??= new IdWindow(number => new MarkPage(id, number), pages);
+export function openCancellations(
+  { id, tracking }: QueueState,
+  pages?: readonly CancellationPage[],
+): IdWindow<CancellationPage> {
+  tracking!.cancels ??= new IdWindow(number => new CancellationPage(id, number), pages);
   return tracking!.cancels;
 }
 
-export function lastMark(state: ShardState, { config, tracking }: QueueState, id: Digest): KnownMark | undefined {
+export function lastCancellation(
+  state: ShardState,
+  { config, tracking }: QueueState,
+  id: Digest,
+): KnownCancellation | undefined {
   const found = config.track && tracking?.cancels?.find(id, state.timeMs, limitsOf(config));
-  return found && { digest: id, atMs: found.page.timeAt(found.slot), ...found.page.markAt(found.slot) };
+  return found && { digest: id, atMs: found.page.timeAt(found.slot), ...found.page.cancellationAt(found.slot) };
 }
 
-export const isInForce = (mark: CancelMark | undefined): boolean => mark !== undefined && mark.how !== 'lifted';
+export const isInForce = (mark: Cancellation | undefined): boolean => mark !== undefined && mark.how !== 'lifted';
 
-export function addMark(state: ShardState, queue: QueueState, id: Digest, mark: CancelMark, atMs = state.timeMs): void {
+export function addCancellation(
+  state: ShardState,
+  queue: QueueState,
+  id: Digest,
+  mark: Cancellation,
+  atMs = state.timeMs,
+): void {
   const { config } = queue;
-  if (config.track === undefined || atMs + marksMsOf(config) <= state.timeMs) return;
-  const marks = openMarks(queue);
+  if (config.track === undefined || atMs + cancellationsMsOf(config) <= state.timeMs) return;
+  const marks = openCancellations(queue);
   // Marks are in the order of their times.
   marks.add(state.tracker, id, Math.min(state.timeMs, Math.max(marks.lastMs, atMs)), limitsOf(config)).describe(mark);
   state.hash.mixWide(marks.end);
@@ -53,28 +66,28 @@ export function hasLifted(
 ): boolean | undefined {
   if (config.track === undefined || tracking?.cancels === undefined) return undefined;
   let [wasLifted, seen] = [false, 0];
-  for (const { page, slot } of tracking.cancels.places(id, state.timeMs, limitsOf(config))) {
-    const mark = page.markAt(slot);
+  for (const { page, slot } of tracking.cancels.entriesOf(id, state.timeMs, limitsOf(config))) {
+    const mark = page.cancellationAt(slot);
     wasLifted ||= mark.how === 'lifted';
     if (mark.number === number || ++seen === SEARCH_MAX) return wasLifted;
   }
   return undefined;
 }
 
-export interface KnownMarkPage {
-  readonly marks: readonly KnownMark[];
+export interface KnownCancellationPage {
+  readonly marks: readonly KnownCancellation[];
   /** The start of the next page. Undefined: this is the last page. */
   readonly next: number | undefined;
 }
 
 /** For a backup: the marks from a place on, the oldest first. */
-export function knownMarks(state: ShardState, id: QueueId, from: number): KnownMarkPage {
+export function knownCancellations(state: ShardState, id: QueueId, from: number): KnownCancellationPage {
   const { config, tracking } = state.queues.get(id) ?? {};
-  const marks: KnownMark[] = [];
+  const marks: KnownCancellation[] = [];
   if (config?.track === undefined || tracking?.cancels === undefined) return { marks, next: undefined };
   for (const { at, page, slot } of tracking.cancels.from(from, limitsOf(config))) {
     if (marks.length === REMEMBERED_MAX) return { marks, next: at };
-    const { how, number } = page.markAt(slot);
+    const { how, number } = page.cancellationAt(slot);
     // No job runs after a restore, and a cluster that is being upgraded knows no mark `spared`.
     marks.push({ digest: idAt(page, slot), atMs: page.timeAt(slot), how: how === 'spared' ? 'revoked' : how, number });
   }

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { RecordRoom, type RecordRoomDependencies } from '../../../../src/cluster/node-session/record-room.ts';
+import {
+  RecordCapacity,
+  type RecordCapacityDependencies,
+} from '../../../../src/cluster/node-session/record-capacity.ts';
 import { Bundler } from '../../../../src/cluster/shard/bundler.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
@@ -24,9 +27,9 @@ import { statusOfId } from '../../../harness/queue/shard-views.ts';
 const ALL = ['state', 'history', 'result'];
 
 /** A node that has loaded its shards. No leader bundles, and each request reaches it twice, as those of two replicas do. */
-function nodeWith(drivers: readonly ShardDriver[], more: Partial<RecordRoomDependencies> = {}) {
+function nodeWith(drivers: readonly ShardDriver[], more: Partial<RecordCapacityDependencies> = {}) {
   const node = { nowMs: 0, snapshots: 0, recordBudget: Number.POSITIVE_INFINITY };
-  const room = new RecordRoom({
+  const room = new RecordCapacity({
     ...BUNDLE_SIZES,
     shards: () => drivers.map(({ machine }, i) => ({ home: { kind: 'shard', group: groupId(i + 1) }, machine })),
     ask: ({ command }) => {

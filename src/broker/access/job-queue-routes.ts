@@ -13,14 +13,14 @@ import type { QueueRecord } from '../records/topology-records.ts';
 import type { Router } from '../routing/router.ts';
 import type { TopologyView } from '../topology/topology.ts';
 
-export interface WaysGateway {
+export interface RoutesGateway {
   readonly topology: TopologyView;
   readonly router: Pick<Router, 'possibleQueues'>;
   readonly parameters: ParametersView;
   readonly settings: { readonly policies: Policies; of(queue: QueueRecord): QueueConfig };
 }
 
-export type DeadLetterWay = Pick<DeadLetterTarget, 'exchange' | 'routingKey'>;
+export type DeadLetterRoute = Pick<DeadLetterTarget, 'exchange' | 'routingKey'>;
 
 export interface Sender {
   readonly vhost: string;
@@ -43,19 +43,19 @@ const CHAIN_MAX = 100;
 const STEPS_MAX = 50_000;
 
 /** The job queue that has this name. `NAME.failed` counts as `NAME`, because a redrive leads from there to the workers. */
-export function jobQueueOf({ parameters }: WaysGateway, vhost: string, queue: string): string | undefined {
+export function jobQueueOf({ parameters }: RoutesGateway, vhost: string, queue: string): string | undefined {
   return [queue, queueOfFailed(queue)].find(name => name !== undefined && parameters.jobSettings({ vhost, name }));
 }
 
-export const allJobQueues = ({ parameters }: WaysGateway, vhost: string): string[] =>
+export const allJobQueues = ({ parameters }: RoutesGateway, vhost: string): string[] =>
   parameters.list().flatMap(one => (one.vhost === vhost && one.component === JOB_SETTINGS ? one.name : []));
 
 /** The job queues whose write permission the sender of a message needs. */
-export const jobQueuesAt = (gateway: WaysGateway, sender: Sender, arrival: Arrival): string[] =>
+export const jobQueuesAt = (gateway: RoutesGateway, sender: Sender, arrival: Arrival): string[] =>
   follow(gateway, sender, [arrival]);
 
 /** Like `jobQueuesAt`, for any dead letter with a target that the sender sets. */
-export function jobQueuesBehind(gateway: WaysGateway, sender: Sender, way: DeadLetterWay | undefined): string[] {
+export function jobQueuesBehind(gateway: RoutesGateway, sender: Sender, way: DeadLetterRoute | undefined): string[] {
   if (way === undefined) return [];
   const keys = way.routingKey === undefined ? undefined : [way.routingKey];
   const first = arrivalsOf(gateway, sender.vhost, { exchange: way.exchange, keys, isLed: false, hasOwnersKey: false });
@@ -65,7 +65,7 @@ export function jobQueuesBehind(gateway: WaysGateway, sender: Sender, way: DeadL
 /** A dead letter that enters an exchange. `isLed` is for the default exchange, because a binding always leads it. */
 type Departure = Required<Omit<Arrival, 'queue'>> & { readonly exchange: string };
 
-function follow(gateway: WaysGateway, sender: Sender, first: readonly Arrival[]): string[] {
+function follow(gateway: RoutesGateway, sender: Sender, first: readonly Arrival[]): string[] {
   const { vhost } = sender;
   const found = new Set<string>();
   const followed = new Set<string>();
@@ -92,7 +92,7 @@ function follow(gateway: WaysGateway, sender: Sender, first: readonly Arrival[])
   return [...found];
 }
 
-function departureOf({ topology, settings }: WaysGateway, sender: Sender, arrival: Arrival): Departure | undefined {
+function departureOf({ topology, settings }: RoutesGateway, sender: Sender, arrival: Arrival): Departure | undefined {
   const queue = topology.queue(sender.vhost, arrival.queue);
   const way = queue && settings.of(queue).deadLetter;
   if (way === undefined) return undefined;
@@ -105,7 +105,7 @@ function departureOf({ topology, settings }: WaysGateway, sender: Sender, arriva
 }
 
 /** Undefined if the dead letter can name any queue. */
-function arrivalsOf({ router }: WaysGateway, vhost: string, departure: Departure): Arrival[] | undefined {
+function arrivalsOf({ router }: RoutesGateway, vhost: string, departure: Departure): Arrival[] | undefined {
   const { exchange, keys, hasOwnersKey } = departure;
   if (exchange === DEFAULT_EXCHANGE) return keys?.map(queue => ({ queue, keys, isLed: departure.isLed, hasOwnersKey }));
   return router

@@ -1,7 +1,7 @@
 import type { Clock } from './clock.ts';
 import type { Logger } from './logger.ts';
 
-export interface ConnectionRoomOptions {
+export interface ConnectionSlotsOptions {
   readonly connectionsMax: number;
   /** For operators: the setting of this maximum, and how to raise it. */
   readonly advice: string;
@@ -15,8 +15,8 @@ const REPORT_MS = 60_000;
 const REFUSING_MS = 60_000;
 
 /** Limits the number of client connections of this node, over all protocols. */
-export class ConnectionRoom {
-  readonly #options: ConnectionRoomOptions;
+export class ConnectionSlots {
+  readonly #options: ConnectionSlotsOptions;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #logger: Logger;
   #taken = 0;
@@ -24,7 +24,7 @@ export class ConnectionRoom {
   #refusedMs = Number.NEGATIVE_INFINITY;
   #reportedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: ConnectionRoomOptions, deps: { readonly clock: Pick<Clock, 'monotonicMs'>; logger: Logger }) {
+  constructor(options: ConnectionSlotsOptions, deps: { readonly clock: Pick<Clock, 'monotonicMs'>; logger: Logger }) {
     this.#options = options;
     this.#clock = deps.clock;
     this.#logger = deps.logger;

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { HistoryRoom } from '../../../../src/cluster/node-session/history-room.ts';
+import { HistoryCapacity } from '../../../../src/cluster/node-session/history-capacity.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { historyId } from '../../../../src/queue/commands/histories.ts';
@@ -12,7 +12,7 @@ const SEGMENT_BYTES = 10_000;
 const MESSAGES = 200;
 
 let clock: ManualClock;
-let room: HistoryRoom;
+let room: HistoryCapacity;
 let shards: ShardDriver[];
 let warnings: number;
 let pendingBytes: number;
@@ -31,7 +31,7 @@ beforeEach(() => {
   clock = new ManualClock();
   warnings = 0;
   pendingBytes = 0;
-  room = new HistoryRoom(
+  room = new HistoryCapacity(
     { segmentBytes: SEGMENT_BYTES },
     {
       shards: () => shards.map(({ machine }, i) => ({ group: groupId(i + 1), machine })),

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
-import { DiskRoom } from '../../../../src/storage/files/disk-room.ts';
+import { DiskSpace } from '../../../../src/storage/files/disk-space.ts';
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -15,7 +15,7 @@ function leftBehind(mebibytes: number) {
   truncateSync(reserve, mebibytes * MEBIBYTE);
   const start = () => {
     // So much is never free, so no reserve is written.
-    const room = new DiskRoom({ directory, freeBytesMin: Number.MAX_SAFE_INTEGER, checkMs: 1_000 }, new SystemClock());
+    const room = new DiskSpace({ directory, freeBytesMin: Number.MAX_SAFE_INTEGER, checkMs: 1_000 }, new SystemClock());
     room.close();
     return room;
   };

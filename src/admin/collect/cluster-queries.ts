@@ -1,7 +1,7 @@
 import type { SampleRange } from '../../broker/operators/samples.ts';
 import { awaitedTexts } from '../../broker/session/listing/node-stop.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { askLeader } from './ask-leader.ts';
 import { type ClusterListsDependencies, NodeLists } from './cluster-lists.ts';
 import type { StatusCollector } from './cluster-status.ts';
@@ -11,13 +11,13 @@ import { leaderAnswers } from './leader-answers.ts';
 import type { MessageGroupCounterDependencies } from './message-group-counter.ts';
 import { type OwnWork, runningLists } from './running-lists.ts';
 
-export interface ClusterQuestionsDependencies extends ClusterListsDependencies, MessageGroupCounterDependencies {
+export interface ClusterQueriesDependencies extends ClusterListsDependencies, MessageGroupCounterDependencies {
   readonly status: StatusCollector;
   readonly work: OwnWork;
 }
 
-/** Lets this node answer questions of other nodes, and returns the questions that it can ask. */
-export function clusterQuestions(node: ClusterNode, deps: ClusterQuestionsDependencies) {
+/** Lets this node answer queries of other nodes, and returns the queries that it can ask. */
+export function clusterQueries(node: ClusterNode, deps: ClusterQueriesDependencies) {
   const delayed = new DelayedLists(node);
   return {
     ask: askLeader(node, leaderAnswers(node, deps)),
@@ -35,5 +35,5 @@ export function clusterQuestions(node: ClusterNode, deps: ClusterQuestionsDepend
         return { ...row, waitsFor: stop === undefined ? [] : awaitedTexts(stop) };
       });
     },
-  } satisfies ClusterQuestions;
+  } satisfies ClusterQueries;
 }

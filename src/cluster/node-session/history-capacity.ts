@@ -8,12 +8,12 @@ const SHARE = 1 / 20;
 /** The pause between two cuts, in which a checkpoint and the deletion of segments free the space. */
 const PAUSE_MS = 5_000;
 
-export interface HistoryRoomOptions {
+export interface HistoryCapacityOptions {
   /** The journal frees space in segments of this size, so smaller histories are not cut. */
   readonly segmentBytes: number;
 }
 
-export interface HistoryRoomDependencies {
+export interface HistoryCapacityDependencies {
   /** The shards with a replica on this node. */
   readonly shards: () => Iterable<{
     readonly group: GroupId;
@@ -39,14 +39,14 @@ export const decodeCut = (payload: Uint8Array): LogIndex => new ByteReader(paylo
  * Cuts histories while the disk of this node is filling up, before publishers must wait (R18): the largest ones first, and their oldest
  * messages first. Each node decides for itself, because only it knows the size of all its histories.
  */
-export class HistoryRoom {
-  readonly #options: HistoryRoomOptions;
-  readonly #deps: HistoryRoomDependencies;
+export class HistoryCapacity {
+  readonly #options: HistoryCapacityOptions;
+  readonly #deps: HistoryCapacityDependencies;
   /** The bytes that remain when the current cut is done. */
   #keptBytes: number | undefined;
   #pausedUntilMs = 0;
 
-  constructor(options: HistoryRoomOptions, deps: HistoryRoomDependencies) {
+  constructor(options: HistoryCapacityOptions, deps: HistoryCapacityDependencies) {
     this.#options = options;
     this.#deps = deps;
   }

@@ -1,6 +1,6 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import type { IdForecast } from '../../broker/operators/id-forecast.ts';
-import type { AskLeader } from '../../broker/operators/leader-questions.ts';
+import type { AskLeader } from '../../broker/operators/leader-queries.ts';
 import type { LinkRow } from '../../broker/operators/link-row.ts';
 import type { MemberRow } from '../../broker/operators/member-row.ts';
 import type { QueueNumbers, QueueStatistics } from '../../broker/operators/queue-statistics.ts';
@@ -101,8 +101,8 @@ export interface RunningRows {
   readonly jobs: TaskRow;
 }
 
-/** All questions that operators and tasks ask the cluster. */
-export interface ClusterQuestions {
+/** All queries that operators and tasks ask the cluster. */
+export interface ClusterQueries {
   readonly ask: AskLeader;
   readonly lists: ClusterLists;
   /** Returns a page of the messages that an exchange delays. */

@@ -16,7 +16,7 @@ import { type Clock, pause } from '../../lib/clock.ts';
  * No step drops a message that a queue still has to deliver.
  */
 
-interface DiskRoomOptions {
+interface DiskSpaceOptions {
   readonly directory: string;
   /** The minimum of free bytes. Below it, the disk is short: publishes stop, and dead data is deleted at once. */
   readonly freeBytesMin: number;
@@ -43,8 +43,8 @@ const RELIEF_BYTES = 16 * 1024 * 1024;
 const WAIT_MS = 200;
 
 /** The room on the file system of the data directory. */
-export class DiskRoom {
-  readonly #options: DiskRoomOptions;
+export class DiskSpace {
+  readonly #options: DiskSpaceOptions;
   readonly #clock: Clock;
   readonly #file: string;
   readonly #cancel: () => void;
@@ -55,7 +55,7 @@ export class DiskRoom {
   #isFilling = false;
   #isClosed = false;
 
-  constructor(options: DiskRoomOptions, clock: Clock) {
+  constructor(options: DiskSpaceOptions, clock: Clock) {
     this.#options = options;
     this.#clock = clock;
     this.#file = join(options.directory, RESERVE_FILE);

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { ConnectionRoom } from '../../../src/lib/connection-room.ts';
+import { ConnectionSlots } from '../../../src/lib/connection-slots.ts';
 import { ManualClock } from '../../harness/manual-clock.ts';
 
 it('accepts a limited number, more of some kinds, and logs refusals in one line a minute', () => {
   const lines: object[] = [];
   const clock = new ManualClock();
   const logger = { info() {}, warn: (fields: object, text: string) => lines.push({ ...fields, text }), error() {} };
-  const room = new ConnectionRoom({ connectionsMax: 2, advice: 'raise it' }, { clock, logger });
+  const room = new ConnectionSlots({ connectionsMax: 2, advice: 'raise it' }, { clock, logger });
   expect([room.enter(), room.enter(), room.enter(), room.enter(1), room.enter(1)]).toEqual([
     ...[true, true, false, true, false],
   ]);
@@ -27,7 +27,7 @@ it('accepts a limited number, more of some kinds, and logs refusals in one line 
 it('names its limit until no client has been refused for a minute', () => {
   const clock = new ManualClock();
   const logger = { info() {}, warn() {}, error() {} };
-  const room = new ConnectionRoom({ connectionsMax: 1, advice: 'raise it' }, { clock, logger });
+  const room = new ConnectionSlots({ connectionsMax: 1, advice: 'raise it' }, { clock, logger });
   room.enter();
   expect(room.reachedLimit).toBeUndefined();
   room.enter();

@@ -8,7 +8,7 @@ import { NEVER } from '../../queue/commands/shard-time.ts';
 import { MESSAGE_MEMORY_BYTES } from '../../queue/rules/managing/queue-counts.ts';
 import type { ShardReader } from '../../queue/shard-reader.ts';
 import { type QueueMemory, recordBytesOf } from '../../queue/views/memory-view.ts';
-import { idBytesMax, safeIdBytes } from './id-room.ts';
+import { idBytesMax, safeIdBytes } from './id-capacity.ts';
 
 /**
  * Job states, results and history entries grow up to a budget; then each new one replaces an old one (R30). Only this node knows all of
@@ -16,7 +16,7 @@ import { idBytesMax, safeIdBytes } from './id-room.ts';
  *
  * - The virtual host with most records gives first, from its largest queue. States, results and history go together, by age.
  * - Records from the disk, from a snapshot or from catching up are not new. If they exceed the budget, their size takes its place.
- * - Deduplication ids count, but are never dropped. A queue with too many is told to refuse new ones (`id-room.ts`).
+ * - Deduplication ids count, but are never dropped. A queue with too many is told to refuse new ones (`id-capacity.ts`).
  * - Near the budget, leaders bundle all streams and histories that they can (R40).
  */
 
@@ -47,7 +47,7 @@ export interface RecordCut {
   readonly command: CommandOf<'drop-records' | 'refuse-ids'>;
 }
 
-export interface RecordRoomDependencies {
+export interface RecordCapacityDependencies {
   /** The shards with a replica on this node, and the home of its volatile queues. */
   readonly shards: () => Iterable<HostedShard>;
   /** Changes while a replica loads its state or catches up. */
@@ -95,8 +95,8 @@ function givers(all: readonly Pile[], surplusBytes: number): Set<Pile> {
 }
 
 /** Measures the memory of the queues on this node, and has their oldest records dropped. */
-export class RecordRoom {
-  readonly #deps: RecordRoomDependencies;
+export class RecordCapacity {
+  readonly #deps: RecordCapacityDependencies;
   #isNear = false;
   #isCutting = false;
   #loaded: string | undefined;
@@ -112,7 +112,7 @@ export class RecordRoom {
   /** The first cut of the last round. */
   #awaited: { readonly pile: Pile; readonly throughMs: number; readonly untilMs: number } | undefined;
 
-  constructor(deps: RecordRoomDependencies) {
+  constructor(deps: RecordCapacityDependencies) {
     this.#deps = deps;
   }
 

@@ -33,7 +33,7 @@ type Shown<Answer> = Answer extends { readonly rows: readonly { readonly block: 
   ? 'properties' | 'bodies' | 'rest'
   : 'nothing' | 'properties';
 
-interface Question<Request, Answer> {
+interface Query<Request, Answer> {
   readonly shows: (request: Request) => Shown<Answer>;
   /** See `NodeCalls.answer`. */
   readonly since: number;
@@ -41,10 +41,10 @@ interface Question<Request, Answer> {
   readonly answer?: Answer;
 }
 
-const question = <Request, Answer>(
+const query = <Request, Answer>(
   shows: Shown<Answer> | ((request: Request) => Shown<Answer>),
   since = 0,
-): Question<Request, Answer> => ({
+): Query<Request, Answer> => ({
   since,
   shows: typeof shows === 'function' ? shows : () => shows,
 });
@@ -52,46 +52,46 @@ const question = <Request, Answer>(
 const bodiesOrProperties = ({ bytesMax }: { readonly bytesMax: number }) => (bytesMax > 0 ? 'bodies' : 'properties');
 
 /**
- * All questions that only the leader of a queue can answer, or the node that has the queue in its memory. `LEADER_ANSWERS` answers them.
- * Nodes of other releases know the questions by these names.
+ * All queries that only the leader of a queue can answer, or the node that has the queue in its memory. `LEADER_ANSWERS` answers them.
+ * Nodes of other releases know the queries by these names.
  */
-export const LEADER_QUESTIONS = {
+export const LEADER_QUERIES = {
   /** Messages of a queue or stream in order. */
-  messages: question<PageRequest, QueuedPage>(request =>
+  messages: query<PageRequest, QueuedPage>(request =>
     request.skip > 0 ? 'rest' : request.withStackTraces ? 'bodies' : bodiesOrProperties(request),
   ),
   /** The matches among the next thousands of messages. */
-  'found-messages': question<SearchRequest, FoundPage>(bodiesOrProperties),
+  'found-messages': query<SearchRequest, FoundPage>(bodiesOrProperties),
   /** Groups one page of a few thousand messages by their failure reason. With `areRetrying`, only delayed messages are read. */
-  'failure-groups': question<{ readonly from: QueuePosition | undefined; readonly areRetrying?: boolean }, FailurePage>(
+  'failure-groups': query<{ readonly from: QueuePosition | undefined; readonly areRetrying?: boolean }, FailurePage>(
     'properties',
   ),
   /** The groups with the most messages. `found` is undefined while they are being counted. */
-  'long-groups': question<{ readonly count: number }, { readonly found: LongMessageGroups | undefined }>('properties'),
+  'long-groups': query<{ readonly count: number }, { readonly found: LongMessageGroups | undefined }>('properties'),
   /** The ids that a queue uses for deduplication, from a position on. */
-  'known-ids': question<{ readonly from: number }, KnownIdPage>('nothing'),
+  'known-ids': query<{ readonly from: number }, KnownIdPage>('nothing'),
   /** The ends, the failed attempts or the results that a queue with `x-track` has, from a place on. */
-  'job-states': question<JobStatesRequest, JobStatePage>('nothing'),
+  'job-states': query<JobStatesRequest, JobStatePage>('nothing'),
   /** Searches these queues for a job. */
-  'job-holders': question<{ readonly queues: readonly QueueId[]; readonly id: Digest }, JobHolders>('nothing'),
+  'job-holders': query<{ readonly queues: readonly QueueId[]; readonly id: Digest }, JobHolders>('nothing'),
   /** The states of the next parts of a batch. */
-  'part-states': question<PartsRequest, PartStates>('nothing'),
+  'part-states': query<PartsRequest, PartStates>('nothing'),
   /** The result of a message, by its offset among the results of its queue. */
-  'message-result': question<{ readonly offset: number }, { readonly found: MessageResult | undefined }>('nothing'),
+  'message-result': query<{ readonly offset: number }, { readonly found: MessageResult | undefined }>('nothing'),
   /** The beginning of the rest of a large result, in base64. Undefined: the result is gone. */
-  'result-piece': question<ResultRest, { readonly found: string | undefined }>('nothing'),
+  'result-piece': query<ResultRest, { readonly found: string | undefined }>('nothing'),
   /** The results of these ids, whether or not the queue knows messages with them. */
-  results: question<{ readonly ids: readonly Digest[] }, ResultPage>('nothing'),
+  results: query<{ readonly ids: readonly Digest[] }, ResultPage>('nothing'),
   /**
    * Asks for the progress that a worker has saved for the message at a position. `found` is the progress text. `saved` has the percentage
    * and the time.
    */
-  'message-progress': question<
+  'message-progress': query<
     { readonly position: number },
     { readonly found: string | undefined; readonly saved?: MessageStatus['progress'] }
   >('nothing'),
   /** The failed attempts at a job by its id, and the offset of its last message in the history. */
-  'failed-attempts': question<
+  'failed-attempts': query<
     { readonly id: Digest },
     {
       readonly found: readonly FailedAttemptView[];
@@ -100,53 +100,47 @@ export const LEADER_QUESTIONS = {
     }
   >('nothing'),
   /** Messages whose state has changed. The answer comes after the first change, or after `waitMs`. */
-  'changed-messages': question<ChangesRequest, MessageChanges>('nothing'),
+  'changed-messages': query<ChangesRequest, MessageChanges>('nothing'),
   /** With `after`, there is no answer until the queue has all messages back that this start of a node had. */
-  'queue-mark': question<{ readonly after?: NodeStart | undefined; readonly countsDone?: boolean }, QueueMark>(
-    'nothing',
-  ),
+  'queue-mark': query<{ readonly after?: NodeStart | undefined; readonly countsDone?: boolean }, QueueMark>('nothing'),
   /**
    * The last message of a publisher, which is the first half of its id. With `after`, there is no answer until no more messages can arrive
    * from this start of a node.
    */
-  'last-publish': question<
+  'last-publish': query<
     { readonly publisher: number; readonly after?: NodeStart | undefined },
     { readonly last: LastPublish | undefined }
   >('nothing'),
   /** The offsets that readers have stored in a stream. */
-  'stored-offsets': question<object, { readonly offsets: readonly (readonly [string, number])[] }>('nothing'),
+  'stored-offsets': query<object, { readonly offsets: readonly (readonly [string, number])[] }>('nothing'),
   /**
    * The first and the last offset of a stream, and the first one at each of these times of day. `isRange`: they are the start and the end of a
    * range, which must miss no message.
    */
-  'stream-places': question<{ readonly timesMs: readonly number[]; readonly isRange?: boolean }, StreamOffsets>(
-    'nothing',
-  ),
+  'stream-places': query<{ readonly timesMs: readonly number[]; readonly isRange?: boolean }, StreamOffsets>('nothing'),
   /** The matches among the next thousands of messages in a stream. */
-  'stream-page': question<StreamPageRequest, StreamPage>(bodiesOrProperties),
+  'stream-page': query<StreamPageRequest, StreamPage>(bodiesOrProperties),
   /**
    * Why the messages of a queue wait, and why its consumers get none. `failures`: the most failures of a message that is not delayed.
    * `succeededMs`: see `RecentAttempts`.
    */
-  explanation: question<object, QueueExplanation & { readonly failures: number; readonly succeededMs: number }>(
-    'nothing',
-  ),
+  explanation: query<object, QueueExplanation & { readonly failures: number; readonly succeededMs: number }>('nothing'),
   /** The leases of workers, or the one with this id. */
-  leases: question<{ readonly id: number | undefined }, readonly LeaseRow[]>('properties'),
+  leases: query<{ readonly id: number | undefined }, readonly LeaseRow[]>('properties'),
   /** Only their ids, for which no message is read. */
-  'lease-ids': question<object, readonly number[]>('nothing'),
+  'lease-ids': query<object, readonly number[]>('nothing'),
   /** Dead letters that are not sent yet. */
-  letters: question<DeadLetterPageRequest, WaitingDeadLetterPage>(({ skip }) => (skip > 0 ? 'rest' : 'bodies')),
+  letters: query<DeadLetterPageRequest, WaitingDeadLetterPage>(({ skip }) => (skip > 0 ? 'rest' : 'bodies')),
   /** Dead letters of deleted queues that cannot be sent. */
-  'left-letters': question<{ readonly from: QueueId }, LeftDeadLetterPage>('nothing'),
+  'left-letters': query<{ readonly from: QueueId }, LeftDeadLetterPage>('nothing'),
   /** Begins to drop the dead letters of these queues. Repeat it until `left-letters` does not return them. */
-  'drop-left-letters': question<{ readonly queues: readonly QueueId[] }, true>('nothing'),
+  'drop-left-letters': query<{ readonly queues: readonly QueueId[] }, true>('nothing'),
 };
 
-type Questions = typeof LEADER_QUESTIONS;
-export type LeaderQuestion = keyof Questions;
-export type RequestOf<Name extends LeaderQuestion> = Parameters<Questions[Name]['shows']>[0];
-export type AnswerOf<Name extends LeaderQuestion> = NonNullable<Questions[Name]['answer']>;
+type Questions = typeof LEADER_QUERIES;
+export type LeaderQuery = keyof Questions;
+export type RequestOf<Name extends LeaderQuery> = Parameters<Questions[Name]['shows']>[0];
+export type AnswerOf<Name extends LeaderQuery> = NonNullable<Questions[Name]['answer']>;
 
 /** A queue, or all queues of a shard or in the memory of a node. */
 export interface Asked {
@@ -159,7 +153,7 @@ export interface Asked {
 }
 
 /** Returns undefined if no leader answers. */
-export type AskLeader = <Name extends LeaderQuestion>(
+export type AskLeader = <Name extends LeaderQuery>(
   name: Name,
   of: Asked,
   request: RequestOf<Name>,

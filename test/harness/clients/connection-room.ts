@@ -1,8 +1,0 @@
-import { ConnectionRoom } from '../../../src/lib/connection-room.ts';
-import { ManualClock } from '../manual-clock.ts';
-
-/** Room for this number of clients; `warned` gets the lines of its log. */
-export function connectionRoom(connectionsMax = 1_000, warned: (text: string) => void = () => {}): ConnectionRoom {
-  const logger = { info() {}, warn: (_fields: object, text: string) => warned(text), error() {} };
-  return new ConnectionRoom({ connectionsMax, advice: 'make room' }, { clock: new ManualClock(), logger });
-}
