@@ -60,6 +60,8 @@ export interface ShardLeaderRoleDependencies {
   readonly removeName: (queue: QueueId) => Promise<number>;
   /** The shard time that an entry would get now (R28). */
   readonly timeMs: () => number;
+  /** Whether that time includes the time without a leader. Absent in the home of volatile queues, which has no leases. */
+  readonly hasCaughtUp?: () => boolean;
   readonly after: Clock['after'];
   readonly settings: SettingsSource;
   /** Absent in the home of volatile queues, which has no streams. */
@@ -97,6 +99,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   readonly #removals = new Set<QueueId>();
   /** The last version that was proposed in this term. */
   #raisedTo = 0;
+  #hasRestartedLeases = false;
   /** Fences that were proposed in this term and are not applied yet. */
   readonly #fencing = new Map<NodeId, number>();
   readonly #deadlines: DeadlineWatch;
@@ -181,6 +184,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   serve(restarted?: NodeId): void {
     this.#isServing = true;
     this.#raisedTo = 0;
+    this.#hasRestartedLeases = false;
     this.#fencing.clear();
     // The first commands of an epoch: all client sessions are then fenced or restarted.
     if (this.#deps.isJustRecovered?.()) this.#keepQueuesOf(this.#deps.machine.sessionNodes());
@@ -381,8 +385,17 @@ export class ShardLeaderRole implements ShardLeaderPort {
       if (mayFence && this.#propose(out => writeCommand(out, fence))) this.#fencing.set(node, through);
       this.#endAttachment(node, through);
     }
+    this.#restartLeases();
     this.#removeNames();
     this.#settings.step();
+  }
+
+  /** Once in each term. It waits for the shard time, whose jump over an outage would end the leases at once. */
+  #restartLeases(): void {
+    const { machine, hasCaughtUp } = this.#deps;
+    if (this.#hasRestartedLeases || machine.version < VERSIONS.v2_0_0 || !hasCaughtUp?.()) return;
+    this.#hasRestartedLeases =
+      !machine.hasLeases || this.#propose(out => writeCommand(out, { kind: 'restart-leases' }));
   }
 
   /**

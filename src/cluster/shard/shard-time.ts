@@ -73,6 +73,11 @@ export class ShardTime {
     return this.#jumpedToMs;
   }
 
+  /** Whether `now` has compared the clocks since another replica led. Until then, shard time may lack the time without a leader. */
+  get hasCaughtUp(): boolean {
+    return !this.#begins;
+  }
+
   /** The offset of the time that `now` has returned last. */
   get offset(): DayOffset {
     return { lagMs: this.#lagMs, aheadMs: this.#aheadMs };

@@ -16,7 +16,7 @@ import { useQueuesLater } from './next-deadline.ts';
 import { addBundle, openBundle, prepareBundles } from './remembering/bundling.ts';
 import { dropRecords } from './remembering/drop-records.ts';
 import { cutHistories } from './remembering/history.ts';
-import { endLeases } from './settling/leases.ts';
+import { endLeases, restartLeases } from './settling/leases.ts';
 import { closeSession, closeWithoutFailure } from './settling/settlement.ts';
 
 /** Executes a command that only the shard's leader proposes. It has no client session, and its results are in the effects. `end`: the position after it. */
@@ -30,6 +30,9 @@ export function applyLeaderCommand(state: ShardState, command: Command, end: num
       return;
     case 'use-queues':
       useQueuesLater(state);
+      return;
+    case 'restart-leases':
+      restartLeases(state);
       return;
     case 'restart-session':
       restartSession(state, command);

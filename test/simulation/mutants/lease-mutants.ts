@@ -14,8 +14,8 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: 'lease-never-expires',
     breaks: 'the lease of a dead worker begins again without a new leader (R41)',
     file: 'src/queue/rules/settling/leases.ts',
-    find: 'consumer.lease!.term < state.term',
-    replace: 'consumer.lease!.term <= state.term',
+    find: 'if (consumer.lease!.term < state.term)',
+    replace: 'if (consumer.lease!.term <= state.term)',
     runsMax: 10,
   },
 ];

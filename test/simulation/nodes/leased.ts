@@ -174,7 +174,7 @@ class LeasedRun {
       if (this.#orphans.get(stream)?.term !== term) this.#orphans.delete(stream);
       const { sinceMs } = this.#orphans.getOrInsertComputed(stream, () => ({ term, sinceMs: nowMs }));
       const isShort = this.#closed.has(stream) && sinceMs < stream.brokeMs! + 500;
-      const leaseMs = (isShort ? 5_000 : 30_000) + (leader.sinceMs >= stream.brokeMs! ? 30_000 : 0);
+      const leaseMs = isShort && leader.sinceMs < stream.brokeMs! ? 5_000 : 30_000;
       if (nowMs > sinceMs + leaseMs + SLACK_MS + (stream.renewals > 0 ? LATE_RENEWAL_MS : 0))
         this.#violate(`a lease has outlived its worker by ${Math.round(nowMs - sinceMs)} ms`);
     }
