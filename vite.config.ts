@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { chmodSync, readdirSync, symlinkSync } from 'node:fs';
 import { type BuildOptions, build, defineConfig, type Plugin, type Rolldown } from 'vite';
 import { tooOld } from './bin/too-old.js';
 
@@ -24,7 +25,7 @@ const bundleOf = (input: Record<string, string>, output: Rolldown.OutputOptions)
   minify: false,
   reportCompressedSize: false,
   // A busy machine is no fault of the build.
-  rolldownOptions: { input, output, checks: { bundlerTimings: false } },
+  rolldownOptions: { input, output: { ...output, comments: { jsdoc: false } }, checks: { bundlerTimings: false } },
 });
 
 /** An ES module for each library. It only passes on the exports, so the classes exist once in an application that uses both formats. */
@@ -64,12 +65,23 @@ const libraries: Plugin = {
   },
 };
 
+const CACHE = 'dist/compile-cache';
+/** Root, and the user of the image. */
+const CACHE_USERS = [0, 1_000];
+
 /** Fills the cache of compiled code that `bin/warren.js` reads. The script for completion needs every command. */
 const compileCache: Plugin = {
   name: 'compile-cache',
   closeBundle() {
-    const env = { NODE_COMPILE_CACHE: 'dist/compile-cache', NODE_COMPILE_CACHE_PORTABLE: '1' };
+    const env = { NODE_COMPILE_CACHE: CACHE, NODE_COMPILE_CACHE_PORTABLE: '1' };
     execFileSync(process.execPath, ['dist/cli/main.js', 'completion', 'bash'], { env });
+    if (process.getuid === undefined) return;
+    const [folder] = readdirSync(CACHE) as [string];
+    for (const file of readdirSync(`${CACHE}/${folder}`)) chmodSync(`${CACHE}/${folder}/${file}`, 0o644);
+    // Node.js 26 looks for a read-only cache in a folder with the id of the user, even if the cache is portable.
+    for (const user of new Set([process.getuid(), ...CACHE_USERS])) {
+      if (!folder.endsWith(`-${user}`)) symlinkSync(folder, `${CACHE}/${folder}-${user}`);
+    }
   },
 };
 

@@ -49,6 +49,14 @@ describe('the program', () => {
     expect(readdirSync(join(directory, 'package/docs')).sort()).toEqual(['README.md', 'operate', 'reference', 'use']);
   });
 
+  it('takes all files of a command from the compile cache of the build', () => {
+    const env = { NODE_DEBUG_NATIVE: 'COMPILE_CACHE' };
+    const words = [join(root, 'bin/warren.js'), 'queues', 'list', '--no-such-option'];
+    const { stderr } = spawnSync(process.execPath, words, { env, encoding: 'utf8' });
+    const outcomes = stderr.matchAll(/V8 code cache for .* was (\w+)/g).map(([, outcome]) => outcome);
+    expect(new Set(outcomes)).toEqual(new Set(['accepted']));
+  });
+
   it.each([
     ['warren-client', 'client'],
     ['warren/client', 'client'],
