@@ -8,6 +8,8 @@ from cluster import DEDUPLICATION, LIMIT_SECONDS, Vhost, until, worker
 from shop import make_app
 
 TASKS = int(os.environ.get("WARREN_TEST_TASKS", "200"))
+# The lease of the killed worker begins again with each leader, the last of which is the restarted node.
+LEASE_SECONDS = 30
 
 
 class Outage(unittest.TestCase):
@@ -23,4 +25,4 @@ class Outage(unittest.TestCase):
         with worker(settings):
             until("more results", members[TASKS // 3].ready)
             print("kill celery.outage", flush=True)
-            self.assertEqual(result.get(timeout=LIMIT_SECONDS), TASKS * (TASKS + 1) // 2)
+            self.assertEqual(result.get(timeout=LIMIT_SECONDS + LEASE_SECONDS), TASKS * (TASKS + 1) // 2)
