@@ -308,7 +308,7 @@ describe('a batch', () => {
     await batch.getByText('2 of 3 parts done, 1 failed').waitFor();
     expect(await batch.getByRole('cell').allTextContents()).toEqual(['1', '1', 'no such sheet']);
     await batch.getByRole('link', { name: '1', exact: true }).click();
-    await page.getByRole('region', { name: 'State' }).getByText('on hold, so its group waits').waitFor();
+    await page.getByRole('region', { name: 'State' }).getByText('on hold, until it is retried or deleted').waitFor();
     await page.getByRole('button', { name: 'Send back…' }).waitFor();
 
     isBroken = false;

@@ -49,8 +49,9 @@ it.each(seeds(1).flatMap(seed => UPHEAVALS.map(upheaval => ({ seed, upheaval }))
 
 /** The good jobs that are dead-lettered, each by a rule of docs/reference/retries.md. In the other scenarios, there are none. */
 const GIVEN_UP: Readonly<Record<string, number>> = {
+  // No job runs twice, so the outage takes those that fail before the circuit opens, and each probe.
+  'outage, limit 0': 29,
   // The first job reaches its limit while it fails alone.
-  'outage, limit 0': 1,
   'outage, one customer in order': 1,
   // The bank answers some calls. Each answer closes the circuit, and the failures before it stay counted. Of these 1,000 jobs, a queue
   // without a circuit breaker gives up 948.

@@ -8,7 +8,7 @@ interface QueueOnHold {
   readonly groups: number;
 }
 
-/** Returns the queues led by this node in which failed jobs hold up their groups. */
+/** Returns the queues led by this node that have jobs on hold. */
 export function queuesOnHoldOf(node: ClusterNode, max: number): QueueOnHold[] {
   const { topology } = node.replicas.metadata.machine;
   const found: QueueOnHold[] = [];
@@ -30,9 +30,15 @@ export const togetherOnHold = (found: readonly QueueOnHold[]): QueueOnHold[] =>
     groups: partitions.reduce((sum, { groups }) => sum + groups, 0),
   }));
 
+function onHoldText({ queue, jobs, groups }: QueueOnHold): string {
+  const failed = jobs === 1 ? 'a failed job' : `${formatCount(jobs)} failed jobs`;
+  if (groups === 0) return `queue ${queue} keeps ${failed} on hold, for lack of a dead-letter exchange`;
+  return `in queue ${queue}, ${groups === 1 ? '1 group waits' : `${formatCount(groups)} groups wait`} behind ${failed}`;
+}
+
 export const onHoldProblem = ({ vhost, queue, jobs, groups }: QueueOnHold): FoundProblem => ({
   level: 'warning',
-  text: `in queue ${queue}, ${groups === 1 ? '1 group waits' : `${formatCount(groups)} groups wait`} behind ${jobs === 1 ? 'a failed job' : `${formatCount(jobs)} failed jobs`}`,
+  text: onHoldText({ vhost, queue, jobs, groups }),
   next: `remove the cause, which this command shows; then retry the jobs with ${commandIn(vhost, 'messages redrive', queue)}, or cancel or delete them`,
   command: commandIn(vhost, 'messages failures', queue),
   about: { kind: 'queue', vhost, name: queue },

@@ -25,7 +25,7 @@ function groupsOnHold({ messages }: QueueState): number {
     if (storage?.stateTimes === undefined || generation !== messages.generation) continue;
     for (let slot = 0; slot < slots; slot++) {
       if (!storage.isOnHold(slot)) continue;
-      groups.add(storage.messageGroupOf(slot));
+      if (storage.messageGroupOf(slot) !== 0) groups.add(storage.messageGroupOf(slot));
       left--;
     }
   }

@@ -3,7 +3,7 @@ import { forEveryRelease } from '../../broker/arguments/consumer-arguments.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { type Delivery, type Failure, NO_OFFSET, type SettleHow } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
-import { KEPT_DELAY_MS, keepsAtLimit, resultOfFailure } from '../../broker/session/consuming/safe-defaults.ts';
+import { KEPT_DELAY_MS, resultOfFailure } from '../../broker/session/consuming/safe-defaults.ts';
 import { randomId } from '../../lib/random-id.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { failureReason } from '../../message/failure-reason.ts';
@@ -505,7 +505,10 @@ export class Webhook {
   /** Whether the queue dead-letters a message that has failed too often. */
   get #givesUp(): boolean {
     const config = this.#line.end && this.#configOf(this.#line.end);
-    return config?.deliveryLimit !== undefined && keepsAtLimit(config);
+    return (
+      config !== undefined &&
+      resultOfFailure(config, 'fail', { failures: undefined, own: undefined }) === 'dead-lettered'
+    );
   }
 
   #settle({ source, consumer, message: { tag, bodyBytes } }: Taken, how: SettleHow, failure?: Failure): void {

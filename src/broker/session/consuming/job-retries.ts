@@ -17,8 +17,7 @@ import { failuresIn, isProbeIn } from '../../../queue/commands/limits.ts';
 import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
 import { countsAsAttempt, hasFailed, pauseMsOf } from '../../../queue/rules/failing/retry-pause.ts';
 import type { ClusterGateway, Home } from '../../gateway/gateway.ts';
-import type { QueueRecord } from '../../records/topology-records.ts';
-import { type AskedEnd, type FailedJob, keepsAtLimit, withSafeDefaults } from './safe-defaults.ts';
+import { type AskedEnd, type FailedJob, withSafeDefaults } from './safe-defaults.ts';
 import { SETTLEMENTS } from './settlements.ts';
 
 /**
@@ -26,11 +25,8 @@ import { SETTLEMENTS } from './settlements.ts';
  * delivery, and sends them to the shard before the client gets the job. That covers each way by which the job has come into its queue, and
  * jobs that earlier releases have stored. The shard then decides about each failure, also about a crash or an expired lease.
  *
- * If the node is lost before the shard has the values, the job can return with no attempt left. So can a job in a queue that would delete it
- * at its limit, whose shard is not given that limit. No node passes such a job to a client.
+ * If the node is lost before the shard has the values, the job can return with no attempt left. No node passes such a job to a client.
  */
-
-type Gateway = Pick<ClusterGateway, 'settings' | 'version'>;
 
 const ATTEMPTS = encodedName(RETRY_HEADERS.attempts);
 /** The beginning of the names of both headers for delays, without their lengths. */
@@ -50,13 +46,12 @@ export function ownRetriesIn(content: Uint8Array, queue: string): OwnRetries | u
 
 /** Sends the values of a delivery to its shard. Returns false if the shard cannot take them before the upgrade is finished. */
 export function sendOwnRetries(
-  gateway: Gateway,
-  { home, queue, consumer }: { readonly home: Home; readonly queue: QueueRecord; readonly consumer: ConsumerId },
+  gateway: Pick<ClusterGateway, 'version'>,
+  { home, consumer }: { readonly home: Home; readonly consumer: ConsumerId },
   number: number,
-  own: OwnRetries,
+  retries: OwnRetries,
 ): boolean {
   if (gateway.version < VERSIONS.v2_0_0) return false;
-  const retries = keepsAtLimit(gateway.settings.of(queue)) ? own : { ...own, attempts: undefined };
   home.request(out => writeCommand(out, { kind: 'set-own-retries', consumer, number, retries }), undefined);
   return true;
 }
@@ -89,14 +84,10 @@ export class HeldJobs {
     return !failure?.safeDefaults && this.#between(first, last).every(number => this.#jobs.get(number)!.isKnownToShard);
   }
 
-  endOf(config: QueueConfig, number: number, asked: AskedEnd): AskedEnd {
+  endOf(config: QueueConfig, number: number, asked: AskedEnd, version: number): AskedEnd {
     const job = this.#jobs.get(number) ?? FIRST_ATTEMPT;
-    return withSafeDefaults(
-      config,
-      job.isKnownToShard ? asked : withOwnRetries(config, asked, job, number),
-      job,
-      number,
-    );
+    const end = job.isKnownToShard ? asked : withOwnRetries(config, asked, job, number);
+    return withSafeDefaults(config, end, job, number, version);
   }
 
   ended(first: number, last: number): void {

@@ -1,6 +1,7 @@
+import { VERSIONS } from '../../../lib/versions.ts';
 import { hasUsedOwnAttempts, type OwnRetries } from '../../../message/own-retries.ts';
 import { Settlement } from '../../../queue/commands/commands.ts';
-import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
+import { keepsAtLimit, type QueueConfig } from '../../../queue/commands/queue-config.ts';
 import { pauseMsOf } from '../../../queue/rules/failing/retry-pause.ts';
 import { delaysFailures } from '../../arguments/retry-delay.ts';
 import type { Failure, SettleHow } from '../../port/broker.ts';
@@ -8,7 +9,7 @@ import type { Failure, SettleHow } from '../../port/broker.ts';
 /**
  * Webhooks and `warren work` serve any queue, also one that was declared without a thought of failures. So they report failures with
  * `safeDefaults`: a queue without delays gets default ones, and a job that the queue would delete stays in it. The node knows the queue's
- * settings, and puts the result into the command.
+ * settings, and puts the delay into the command. The shard puts the job on hold when it has no attempt left, and no target.
  */
 
 /** The longest default delay, and that of a job which stays in its queue. */
@@ -28,10 +29,6 @@ export interface FailedJob {
   readonly own: OwnRetries | undefined;
 }
 
-/** Whether the queue keeps a message that has no attempt left, as a dead letter. */
-export const keepsAtLimit = ({ deadLetter, failedTarget }: QueueConfig): boolean =>
-  (deadLetter ?? failedTarget) !== undefined;
-
 const mayReachLimit = ({ deliveryLimit }: QueueConfig, { failures = Number.POSITIVE_INFINITY }: FailedJob): boolean =>
   deliveryLimit !== undefined && failures >= deliveryLimit;
 
@@ -50,26 +47,32 @@ export function resultOfFailure(
 export const defaultDelayMs = ({ failures = 0, own }: FailedJob, seed: number): number =>
   pauseMsOf(DEFAULT_DELAYS, Settlement.failed, failures + 1, seed, own);
 
-export function withSafeDefaults(config: QueueConfig, asked: AskedEnd, job: FailedJob, seed: number): AskedEnd {
-  const { how, failure } = asked;
-  if (!failure?.safeDefaults) return asked;
+export function withSafeDefaults(
+  config: QueueConfig,
+  asked: AskedEnd,
+  job: FailedJob,
+  seed: number,
+  version: number,
+): AskedEnd {
+  if (!asked.failure?.safeDefaults) return asked;
   // A worker that may reach a node of 1.1.0 does not let a failure count that could delete its job.
-  if (how === 'release') return withSafeDefaults(config, { how: 'fail', failure }, job, seed);
+  const how = asked.how === 'release' ? 'fail' : asked.how;
   if (how !== 'fail' && how !== 'discard') return asked;
+  const failure = { ...asked.failure, keepsJob: version >= VERSIONS.v2_0_0 };
   if (resultOfFailure(config, how, job) === 'kept') {
-    // The attempts of a job that may have its own limit are counted, so that it does not run more often.
-    const mayHaveLimit = job.own?.attempts !== undefined || job.failures === undefined;
-    const counts = mayHaveLimit && (keepsAtLimit(config) || !mayReachLimit(config, job));
+    // The attempts of a job that may have a limit are counted, so that it does not run more often.
+    const mayHaveLimit = (job.own?.attempts ?? config.deliveryLimit) !== undefined || job.failures === undefined;
+    const counts = mayHaveLimit && (failure.keepsJob || keepsAtLimit(config) || !mayReachLimit(config, job));
     const pauseMs = pauseMsOf(KEPT_DELAYS, Settlement.failed, 1, seed);
     return { how: counts ? 'fail' : 'release', failure: { ...failure, pauseMs, isRecorded: true } };
   }
-  if (how === 'discard' || failure.pauseMs || delaysFailures(config.retries)) return asked;
+  if (how === 'discard' || failure.pauseMs || delaysFailures(config.retries)) return { how, failure };
   return { how, failure: { ...failure, pauseMs: defaultDelayMs(job, seed) } };
 }
 
-/** How a node returns a job that has used its own attempts, instead of passing it to a client. */
+/** How a node returns a job that has used its own attempts, instead of passing it to a client. A shard that knows them decides itself. */
 export const endOfUsedUpJob = (config: QueueConfig, isKnownToShard: boolean): AskedEnd => {
-  if (keepsAtLimit(config)) return { how: isKnownToShard ? 'fail' : 'discard', failure: undefined };
+  if (isKnownToShard || keepsAtLimit(config)) return { how: isKnownToShard ? 'fail' : 'discard', failure: undefined };
   const reason = 'the job has no attempt left, and its queue has no dead-letter exchange';
   return { how: 'release', failure: { pauseMs: KEPT_DELAY_MS, reason, isRecorded: true } };
 };

@@ -57,8 +57,8 @@ export class Settlements {
     if (how === 'settle' && failure?.reason === undefined) return NO_TERMS;
     if (how === 'spare' && failure?.pauseMs) return { pauseMs: failure.pauseMs };
     if (how === 'neutral' || how === 'take' || how === 'move' || how === 'spare' || how === 'end') return NO_TERMS;
-    const { pauseMs = 0, pausesQueue, reason = '', isRecorded = how !== 'release' } = failure ?? {};
+    const { pauseMs = 0, pausesQueue, keepsJob, reason = '', isRecorded = how !== 'release' } = failure ?? {};
     const isTold = isRecorded && this.#worker !== '';
-    return { pauseMs, pausesQueue, attempt: isTold ? { worker: this.#worker, reason } : undefined };
+    return { pauseMs, pausesQueue, keepsJob, attempt: isTold ? { worker: this.#worker, reason } : undefined };
   }
 }

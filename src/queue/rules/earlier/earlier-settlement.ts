@@ -46,7 +46,7 @@ export function concludeEarlierDelivery(
   const countsAs = isAcknowledged ? reported : judged;
   if (queue.canary !== undefined && !isExempt(state, consumer))
     (state.version >= VERSIONS.v71 ? countWork : legacyCountWork)(state, queue, consumer, outcome);
-  const kind = isAcknowledged ? 'acknowledged' : kindOfReturn(state, held, countsAs);
+  const kind = isAcknowledged ? 'acknowledged' : kindOfReturn(state, held, countsAs, terms);
   const failure = isAcknowledged ? reportedFailure : attemptOf(state, consumer, countsAs, terms.attempt);
   const fate: Fate = { consumer, chunk, i, outcome, isAcknowledged, isLast, kind, countsAs, failure };
   if (storage.tracked !== undefined) trackFate(state, fate);

@@ -1,4 +1,5 @@
 import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import { isSingleAttempt } from '../../../message/own-retries.ts';
 import { Settlement } from '../../commands/commands.ts';
 import {
@@ -25,7 +26,7 @@ import { hasFailed } from './retry-pause.ts';
  * 3. A successful probe closes the circuit. Another success removes one message from the row, and closes the circuit if fewer than N are left.
  * 4. A new probe that fails, or a failed one that succeeds, shows an outage: the failures of the row are forgiven, and it stays empty.
  * 5. A consumer that has added N messages to rows without a success of its own is half-open: it gets only probes.
- * 6. A job that asks for a single attempt counts like any other, but its failure is never excused.
+ * 6. A job with a single attempt, by its own limit or the queue's, counts like any other, but its failure is never excused.
  */
 
 /** A message that a consumer holds, in slot `i` of its chunk. */
@@ -71,10 +72,14 @@ export const failingConsumers = (queue: QueueState): QueueConsumer[] =>
 const hasPatience = ({ timeMs }: ShardState, { openSinceMs }: Circuit): boolean =>
   timeMs < openSinceMs + CIRCUIT_OPEN_MAX_MS;
 
-/** Whether the consumer is told that its failures do not count. A shovel would pass the mark on with the message. */
+const allowsOneAttempt = ({ version }: ShardState, { config }: QueueState): boolean =>
+  config.deliveryLimit === 0 && version >= VERSIONS.v2_0_0;
+
+/** Whether the consumer is told that its failures do not count. A shovel would pass the header on with the message. */
 export function isFreeProbe(state: ShardState, consumer: QueueConsumer): boolean {
   const queue = consumer.queue!;
   if (queue.circuit === undefined || consumer.state === 'operator' || consumer.role.isInNode) return false;
+  if (allowsOneAttempt(state, queue)) return false;
   return queue.circuit.isOpen ? hasPatience(state, queue.circuit) : isHalfOpen(queue, consumer);
 }
 
@@ -105,7 +110,8 @@ export function excused(state: ShardState, attempt: Attempt): Settlement {
   const { consumer, chunk, i, outcome, isLast } = attempt;
   const queue = consumer.queue!;
   const circuit = queue.circuit!;
-  if (!hasFailed(outcome) || isSingleAttempt(chunk.storage!.ownRetriesAt(i))) return outcome;
+  const isSingle = allowsOneAttempt(state, queue) || isSingleAttempt(chunk.storage!.ownRetriesAt(i));
+  if (!hasFailed(outcome) || isSingle) return outcome;
   if (circuit.isOpen) {
     const counts = !hasPatience(state, circuit) || (joinsRow(circuit, attempt) && !isLast);
     return counts ? outcome : Settlement.released;

@@ -249,7 +249,7 @@ function compareHeld(machine: ShardMachine, consumer: ModelConsumer, timeMs: num
       number,
       entry,
       positionOf(position, message.bytes),
-      countFor(consumer, message, machine.version, isMarked(consumer, timeMs)),
+      countFor(consumer, message, machine.version, isMarked(consumer, timeMs, machine.version)),
       ...placesOf(message.notes),
     ];
   });

@@ -1,3 +1,4 @@
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CIRCUIT_OPEN_MAX_MS } from '../../../../src/queue/commands/limits.ts';
 import { hasFailed } from '../../../../src/queue/rules/failing/retry-pause.ts';
@@ -39,10 +40,14 @@ export const isExempt = ({ state }: Pick<ModelConsumer, 'state'>): boolean => st
 export const isHeldBack = (queue: ModelQueue, consumer: ModelConsumer): boolean =>
   isOpen(queue) || isHalfOpen(queue, consumer);
 
+/** A queue with a single attempt runs no message twice. */
+export const excusesNothing = ({ config }: ModelQueue, version: number): boolean =>
+  config.deliveryLimit === 0 && version >= VERSIONS.v2_0_0;
+
 /** Whether the consumer is told that its failure would not count. */
-export function isMarked(consumer: ModelConsumer, timeMs: number): boolean {
+export function isMarked(consumer: ModelConsumer, timeMs: number, version: number): boolean {
   const queue = consumer.queue!;
-  if (isExempt(consumer)) return false;
+  if (isExempt(consumer) || excusesNothing(queue, version)) return false;
   return isOpen(queue) ? timeMs < queue.circuit!.openSinceMs! + CIRCUIT_OPEN_MAX_MS : isHalfOpen(queue, consumer);
 }
 

@@ -365,7 +365,12 @@ export class ModelCommands {
       consumer: id,
       number,
       body: { entry, position, length: message.bytes, pieces },
-      deliveryCount: countFor(getter, message, this.#queues.version, isMarked(getter, this.#queues.timeMs)),
+      deliveryCount: countFor(
+        getter,
+        message,
+        this.#queues.version,
+        isMarked(getter, this.#queues.timeMs, this.#queues.version),
+      ),
       readyLeft: queue.ready.length + queue.suspects.length,
       autoSettle,
       ...(isDelayed && { restsUntilMs: this.#queues.dayTimes.dayMs(message.delayedAgainUntilMs) }),

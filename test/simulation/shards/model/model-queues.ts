@@ -10,7 +10,7 @@ import { DayTimes } from '../../../../src/queue/pages/day-times.ts';
 import type { PastAttempt } from '../../../../src/queue/rules/failing/failures.ts';
 import { countsAsAttempt, pauseMsOf } from '../../../../src/queue/rules/failing/retry-pause.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
-import { isHalfOpen, isHeldBack, judge, trialists } from './model-circuits.ts';
+import { excusesNothing, isHalfOpen, isHeldBack, judge, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';
 import { ModelDeadLetters } from './model-dead-letters.ts';
 import { delay, firstSuspect, waits } from './model-delays.ts';
@@ -236,7 +236,7 @@ export class ModelQueues {
     );
     const failure = isGone && this.version >= VERSIONS.v72 ? terms.attempt : undefined;
     const judged = judge(consumer, message, failure ? Settlement.failed : told, isLast && !isGone, isGone, this.timeMs);
-    const how = isGone ? told : judged;
+    const how = isGone || excusesNothing(consumer.queue!, this.version) ? told : judged;
     message.hasProgressed = false;
     message.wasLost ||= how === Settlement.lost || how === Settlement.ended;
     const isSkipped = told === Settlement.neutral && !failure && message.isCancelled && this.version >= VERSIONS.v74;

@@ -251,7 +251,7 @@ export class ShardModel {
       this.#handedOut++;
       const problem = deliveries.compare(next, number, message, {
         isOfStream: queue.config.stream !== undefined,
-        count: countFor(consumer, message, this.version, isMarked(consumer, this.timeMs)),
+        count: countFor(consumer, message, this.version, isMarked(consumer, this.timeMs, this.version)),
       });
       if (problem !== undefined) this.#fail(`${name}: ${problem}`);
     }

@@ -48,7 +48,7 @@ export const REASONS: Readonly<Record<string, string>> = {
   expired: 'expired',
   maxlen: 'the queue was full',
   delivery_limit: 'delivery limit exceeded',
-  on_hold: 'on hold, so its group waits',
+  on_hold: 'on hold, until it is retried or deleted',
 };
 /** Matches the headers about dead-lettering, failures and redrives. The list of headers omits them, because they are shown elsewhere. */
 export const MADE_BY_DEATHS = /^x-(death$|(first|last)-death-|failure-(reason|worker|trace)$|sent-back$)/;

@@ -81,7 +81,9 @@ describe.each([VERSIONS.v1_1_0, VERSIONS.v2_0_0])('in version %i', version => {
     const client = await clientWith(version, {}, ONCE);
     await client.consume('jobs', 1, { window: 1 });
     await settleLast(client, 'fail');
-    expect([client.taken.length, await delayMs()]).toEqual([1, 300_000]);
+    expect(client.taken).toHaveLength(1);
+    if (version < VERSIONS.v2_0_0) expect(await delayMs()).toBe(300_000);
+    else expect(await statusOfJob()).toMatchObject({ state: 'on_hold', attempts: 1 });
     client.publish('jobs', 'next');
     await client.flush();
     expect(client.taken.at(-1)!.body).toBe('next');
@@ -116,7 +118,27 @@ describe.each([VERSIONS.v1_1_0, VERSIONS.v2_0_0])('in version %i', version => {
   });
 });
 
-describe('safe defaults', () => {
+it('does not let a circuit breaker repeat the single attempt of a queue', async () => {
+  const client = await clientWith(VERSIONS.v2_0_0, { ...TO_DEAD, 'x-delivery-limit': 0, 'x-circuit-breaker': 2 }, {});
+  for (const body of ['y', 'z']) client.publish('jobs', body);
+  await client.consume('jobs', 1, { window: 1 });
+  for (let i = 0; i < 3; i++) await settleLast(client, 'fail');
+  expect([client.taken.map(({ body }) => body), await countOf('dead')]).toEqual([['x', 'y', 'z'], '3/0']);
+});
+
+it.each([
+  ['fail', {}, 'delivery_limit'],
+  ['discard', {}, 'delivery_limit'],
+  ['fail', { 'x-dead-letter-strategy': 'at-most-once' }, 'on_hold'],
+  ['discard', { 'x-dead-letter-strategy': 'at-most-once' }, 'on_hold'],
+] as const)('keeps the attempts of a queue after %s with safe defaults, in %j', async (how, more, state) => {
+  const client = await clientWith(VERSIONS.v2_0_0, { 'x-delivery-limit': 0, ...more }, {});
+  await client.consume('jobs', 1);
+  await settleLast(client, how, { safeDefaults: true });
+  expect(await statusOfJob()).toMatchObject({ state, attempts: 1 });
+});
+
+describe('safe defaults before the upgrade is finished', () => {
   const plain = { vhost: '/', name: 'q', autoDelete: false, exclusive: false, singleActive: false };
   const failure = { safeDefaults: true };
   const deadLetter = { exchange: 'x', routingKey: undefined, atMostOnce: false };
@@ -130,6 +152,7 @@ describe('safe defaults', () => {
     [{}, 'discard', 0, undefined, 'release', 300_000],
     [{}, 'discard', 0, { attempts: 1 }, 'fail', 300_000],
     [{}, 'discard', undefined, undefined, 'fail', 300_000],
+    [{ deliveryLimit: 1 }, 'discard', 0, undefined, 'fail', 300_000],
     [{ deliveryLimit: 1 }, 'discard', undefined, undefined, 'release', 300_000],
     [{ deliveryLimit: 1 }, 'release', undefined, undefined, 'release', 300_000],
     [{ deliveryLimit: 1, failedTarget: deadLetter }, 'release', undefined, undefined, 'fail', 5_000],
@@ -140,7 +163,7 @@ describe('safe defaults', () => {
   ] as const)('in %j, %s after %s failures with %j becomes %s for %s ms', (config, how, failures, own, ...expected) => {
     // A delay has no random part if the seed and the number of its attempt add up to 0.
     const seed = how === 'discard' || expected[0] === 'release' ? -1 : -((failures ?? 0) + 1);
-    const end = withSafeDefaults({ ...plain, ...config }, { how, failure }, { failures, own }, seed);
+    const end = withSafeDefaults({ ...plain, ...config }, { how, failure }, { failures, own }, seed, VERSIONS.v1_1_0);
     expect([end.how, end.failure!.pauseMs]).toEqual(expected);
   });
 });
