@@ -5,7 +5,7 @@
 import { type FieldTable, textOf } from '../../message/field-table.ts';
 import { queueType } from '../arguments/queue-type.ts';
 import { effectiveArguments, type Matched } from './effective-settings.ts';
-import type { Policy } from './policy.ts';
+import { type Policy, withoutKeys } from './policy.ts';
 
 const LENGTH_KEYS = ['max-length', 'max-length-bytes'];
 /** `overflow` and the strategy would let the limits of other policies delete messages. */
@@ -18,12 +18,7 @@ export function ofFailedQueue(
   matchesSource: (policy: Policy) => boolean,
 ): Matched {
   const without = (keys: readonly string[], policy: Policy): Policy =>
-    matchesSource(policy)
-      ? {
-          ...policy,
-          definition: Object.fromEntries(Object.entries(policy.definition).filter(([key]) => !keys.includes(key))),
-        }
-      : policy;
+    matchesSource(policy) ? withoutKeys(policy, keys) : policy;
   const harmless = (policy: Policy): Policy => without([...REMOVING_KEYS, ...LENGTH_KEYS], policy);
   const { policy, additive, operatorPolicy } = matched;
   const found: Matched = {

@@ -5,9 +5,10 @@ import { type QueueType, queueType } from '../arguments/queue-type.ts';
 import { isClaim } from '../internal/claim-names.ts';
 import { LONG_RETAINED_PREFIX, RETAINED_PREFIX, WILLS_PREFIX } from '../internal/mqtt-queues.ts';
 import type { ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
+import { ofBatchQueue } from './batch-queue-policies.ts';
 import { effectiveArguments, effectiveDefinition, type Matched, type SettingSource } from './effective-settings.ts';
 import { ofFailedQueue } from './failed-queue-policies.ts';
-import { jobSettingsFault, jobSettingsOf } from './job-settings.ts';
+import { isForBatches, jobSettingsFault, jobSettingsOf } from './job-settings.ts';
 import { type JsonObject, parseJson } from './json-value.ts';
 import { withKeptFailed } from './kept-failed-jobs.ts';
 import {
@@ -148,7 +149,8 @@ export class Policies {
         return withKeptFailed(spared, this.#jobSettings({ vhost, name: source }) ?? {}, hasOwnLength);
       }
     }
-    return parameters.jobSettings({ vhost, name }) === undefined ? matched : { ...matched, holdsJobs: true };
+    if (parameters.jobSettings({ vhost, name }) === undefined) return matched;
+    return { ...(isForBatches(declared) ? ofBatchQueue(matched) : matched), holdsJobs: true };
   }
 
   ofExchange({ vhost, name }: ExchangeRecord): Matched {

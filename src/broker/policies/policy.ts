@@ -140,3 +140,8 @@ function definitionOf({ definition }: JsonObject): JsonValue | undefined {
 
 const invalid = (text: string): BrokerError => ({ code: 'invalid', text });
 const unknownHere = (text: string): BrokerError => ({ code: 'invalid', text, isRightElsewhere: true });
+
+export const withoutKeys = (policy: Policy, keys: readonly string[]): Policy => ({
+  ...policy,
+  definition: Object.fromEntries(Object.entries(policy.definition).filter(([key]) => !keys.includes(key))),
+});
