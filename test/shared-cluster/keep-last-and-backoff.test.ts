@@ -81,8 +81,11 @@ it.concurrent.for([true, false])(
       /asked the whole queue to wait[^"]*, until /,
     );
     expect(await jobs.counts()).toMatchObject({ waiting: 1, delayed: 1, running: 0, isPaused: false });
+    const problems = async () => (await http.ask('GET', '/api/warren/attention')).text;
+    await expect.poll(problems).toContain(`queue ${name} starts no job until `);
     await jobs.resume();
     await other.result();
+    await expect.poll(problems).not.toContain(`queue ${name} starts no job`);
   },
 );
 

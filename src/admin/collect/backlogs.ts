@@ -68,8 +68,8 @@ export function backlogsOf(node: ClusterNode, max: number): LedBacklog[] {
     const { ready, behind, consumers } = counts;
     // Consumers have the first messages of all groups.
     if (consumers === 0 && ready === behind) continue;
-    // The list has another problem for a queue whose circuit is open: more consumers would not help.
-    if (consumers > 0 && counts.circuitOpenSinceMs !== undefined) continue;
+    // The list has another problem for a queue whose circuit is open, or that backs off: more consumers would not help.
+    if (consumers > 0 && (counts.circuitOpenSinceMs ?? machine!.browser.backoffEndMs(id)) !== undefined) continue;
     const before = consumers === 0 ? undefined : node.rates.readyBefore(id, GROWING_MS);
     const grownBy = before === undefined ? undefined : ready - before;
     if (consumers > 0 && (grownBy === undefined || grownBy < GROWN_MIN)) continue;
