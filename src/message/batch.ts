@@ -28,10 +28,17 @@ export interface BatchRecord {
   readonly total: number;
 }
 
+/**
+ * A `partial` record counts the parts that the parent may have published so far, and a `whole` one all parts. They are stored apart, because
+ * an attempt that has lost its job can still store a partial one.
+ */
+export type RecordKind = 'partial' | 'whole';
+
 export const partIdOf = (batch: string, index: number): string => `${batch}/${index}`;
 
 /** The id under which the parent's queue stores the record. Its length does not depend on the parent's id. */
-export const recordIdOf = (parent: string): string => `${BATCH_HEADER}:${digestOf(parent).join()}`;
+export const recordIdOf = (parent: string, kind: RecordKind): string =>
+  `${BATCH_HEADER}:${kind}:${digestOf(parent).join()}`;
 
 export function isBatchRecord(value: unknown): value is BatchRecord {
   const { queue, id, total } = Object(value);

@@ -1,5 +1,12 @@
 import { afterAll, beforeAll, it } from 'vitest';
-import { connect, type Job, type Jobs, PermanentError, type Warren } from '../../src/client/client.ts';
+import {
+  connect,
+  type Job,
+  type Jobs,
+  PermanentError,
+  type Warren,
+  type WarrenError,
+} from '../../src/client/client.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
@@ -164,6 +171,77 @@ it.concurrent('leaves nothing of a batch whose parent is cancelled while it publ
   parents.work((_, job) => job.batch(parts, items(job.id!), { name: 'send' }));
   await expect((await parents.publish({})).result()).rejects.toThrow('is cancelled');
   expect(await parts.counts()).toMatchObject({ waiting: 0 });
+});
+
+it.concurrent.for([
+  ['failed', { attempts: 1 }],
+  ['delayed', { retryAfterMs: 3_600_000 }],
+] as const)(
+  'cancels the parts of a parent that is %s in the middle of its batch',
+  async ([state, settings], { expect }) => {
+    function* items() {
+      yield* range(1_000);
+      throw new Error('the database is down');
+    }
+    const { parents, parts } = await report(`half-${state}`, items, settings);
+    const parent = await parents.publish({});
+    await expect.poll(() => parent.status()).toMatchObject({ state });
+    expect([await parts.counts(), await parent.batch()]).toMatchObject([{ waiting: 1_000 }, undefined]);
+    await parent.cancel();
+    expect(await parts.counts()).toMatchObject({ waiting: 0 });
+  },
+);
+
+it.concurrent('yields the results of many parts in order, and throws at one that is gone', async ({ expect }) => {
+  const [parents, parts] = [
+    await warren.jobs('paged'),
+    await warren.jobs<number | null>('paged-parts', { batches: true }),
+  ];
+  // The large results do not fit into one answer.
+  const resultOf = (part: number) => (part === 7 ? undefined : part < 100 ? `${part}`.padEnd(60_000) : part);
+  const read = async (job: Job): Promise<unknown[]> => {
+    const results: unknown[] = [];
+    try {
+      for await (const result of job.partResults()) results.push(result);
+    } catch (error) {
+      results.push((error as WarrenError).code);
+    }
+    return results;
+  };
+  const final = Promise.withResolvers<unknown[][]>();
+  parents.work((_, job) => job.batch(parts, range(1_100), { name: 'send' }));
+  parts.work(
+    async (part, job) => {
+      if (part !== null) return resultOf(part);
+      const whole = await read(job);
+      await http.ask('DELETE', `/api/warren/results/%2F/paged-parts/${job.id}%2F1050`);
+      return final.resolve([whole, await read(job)]);
+    },
+    { concurrency: 50 },
+  );
+  await parents.publish({});
+  const [whole, cut] = await final.promise;
+  expect(whole).toEqual(range(1_100).map(resultOf));
+  expect(cut!.slice(1_049, 1_052)).toEqual([1_049, 'NO_RESULT']);
+});
+
+it.concurrent('publishes no part if the final job does not match the schema', async ({ expect }) => {
+  const validate = (value: unknown) => (typeof value === 'number' ? { value } : { issues: [{ message: 'no number' }] });
+  const parents = await warren.jobs('typed', { attempts: 1 });
+  const parts = await warren.jobs('typed-parts', { batches: true, schema: { '~standard': { validate } } });
+  parents.work((_, job) => job.batch(parts, [1, 2], { name: 'send' }));
+  await expect((await parents.publish({})).result()).rejects.toThrow('the final job does not match the schema');
+  expect(await parts.counts()).toMatchObject({ waiting: 0 });
+});
+
+it.concurrent.for([
+  ['x-parts', 2, 'several partitions'],
+  ['x-message-ttl', 1_000, 'would remove parts'],
+  ['x-overflow', 'drop-head', 'would remove parts'],
+] as const)('takes no batches in a queue with the argument %s', async ([name, value, text], { expect }) => {
+  const table = { 'x-group-header': 'x-warren-batch', 'x-max-length': 9, [name]: value };
+  await http.ask('PUT', `/api/warren/job-queues/%2F/unfit-${name}`, { arguments: table });
+  await expect(warren.jobs(`unfit-${name}`, { batches: true })).rejects.toThrow(text);
 });
 
 it.concurrent('says what a queue lacks for batches', async ({ expect }) => {

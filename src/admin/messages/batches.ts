@@ -18,6 +18,7 @@ import {
   PARENT_QUEUE_HEADER,
   PARTS_HEADER,
   partIdOf,
+  type RecordKind,
   recordIdOf,
 } from '../../message/batch.ts';
 import { quantityOf, textOf } from '../../message/field-table.ts';
@@ -44,7 +45,7 @@ export async function batchProgress(
   parent: string,
   states: MessageStates,
 ): Promise<Result<JobBatch | undefined>> {
-  const batches = await batchesOf(deps, access, parent, states);
+  const batches = await batchesOf(deps, access, parent, states, ['whole']);
   if (!batches.ok) return batches;
   const batch = batches.value.at(-1);
   if (batch === undefined) return succeeded(undefined);
@@ -71,7 +72,7 @@ export async function cancelBatches(
   states: MessageStates,
   number: number,
 ): Promise<Result<void>> {
-  const batches = await batchesOf(deps, access, parent, states);
+  const batches = await batchesOf(deps, access, parent, states, ['whole', 'partial']);
   if (!batches.ok) return batches;
   for (const batch of batches.value) {
     const { queue, id } = batch;
@@ -102,6 +103,7 @@ async function batchesOf(
   access: SessionAccess,
   parent: string,
   { found, asked }: MessageStates,
+  kinds: readonly RecordKind[],
 ): Promise<Result<readonly Batch[]>> {
   const { version, topology } = deps.gateway;
   if (version < VERSIONS.v2_0_0 || asked.length === 0) return succeeded([]);
@@ -110,7 +112,7 @@ async function batchesOf(
     ? waitingBatches(deps, access, parent, asked)
     : storedRecords(
         deps,
-        parent,
+        kinds.map(kind => recordIdOf(parent, kind)),
         asked.filter(({ name }) => found.some(({ queue }) => queue === name)),
       ));
   if (!records.ok) return records;
@@ -124,18 +126,20 @@ async function batchesOf(
   return succeeded(batches);
 }
 
+/** Returns the first record of each batch. */
 async function storedRecords(
   deps: Dependencies,
-  parent: string,
+  ids: readonly string[],
   queues: readonly QueueRecord[],
 ): Promise<Result<readonly BatchRecord[]>> {
   const records: BatchRecord[] = [];
   for (const queue of queues) {
-    const page = await leaderAnswer(deps, 'results', queue, { ids: [digestOf(recordIdOf(parent))] });
+    const page = await leaderAnswer(deps, 'results', queue, { ids: ids.map(id => digestOf(id)) });
     if (!page.ok) return page;
-    const [result] = page.value.found;
-    const record: unknown = result && attempt(() => JSON.parse(decodedResult(result).body.toString()));
-    if (isBatchRecord(record)) records.push(record);
+    for (const result of page.value.found) {
+      const record: unknown = attempt(() => JSON.parse(decodedResult(result).body.toString()));
+      if (isBatchRecord(record) && !records.some(({ id }) => id === record.id)) records.push(record);
+    }
   }
   return succeeded(records);
 }

@@ -7,6 +7,7 @@ import {
   PARTS_HEADER,
   PARTS_MAX,
   partIdOf,
+  type RecordKind,
 } from '../../message/batch.ts';
 import type { MessageState } from '../job-state/message-state.ts';
 import { WarrenError } from '../values/errors.ts';
@@ -20,7 +21,8 @@ import { PermanentError } from '../values/permanent-error.ts';
  * saves how far it has come. So its next attempt is in doubt about one round only, and asks the queue for the states of those jobs. If the
  * queue may have forgotten them by then, the parent fails, because it could only guess.
  *
- * A cancellation takes the batch if it finds the record. So the parent stores the record, and then looks whether it was cancelled before.
+ * A cancellation takes the parts that the record counts, and that are in the queue. So the parent stores the record before each round, and
+ * repeats a cancellation that has come during the round.
  */
 
 /** The number of parts that are published together, and so the most that the parent has in memory. */
@@ -62,7 +64,7 @@ export interface ParentCalls {
   /** Rejects unless this attempt still has the job. */
   save(state: SavedBatch): Promise<unknown>;
   status(): Promise<KnownState>;
-  record(record: BatchRecord): Promise<unknown>;
+  record(kind: RecordKind, record: BatchRecord): Promise<unknown>;
   cancel(): Promise<unknown>;
 }
 
@@ -95,7 +97,6 @@ export class BatchPublisher {
       await this.#parent.save(this.#state).catch(() => {});
       throw error;
     }
-    await this.#record();
     const ofFinal = {
       [BARRIER_HEADER]: true,
       [PARTS_HEADER]: this.#state.count,
@@ -128,12 +129,18 @@ export class BatchPublisher {
     const { count, sentMs } = this.#state;
     const unsent = sentMs === undefined ? round : await this.#unsentOf(round, sentMs);
     const next = { ...this.#state, sentMs: sentMs ?? this.#beganMs };
-    const [{ isCancelled }] = await Promise.all([this.#parent.status(), this.#parent.save(next)]);
-    if (isCancelled) return this.#cancel(sentMs === undefined ? count : count + parts);
+    const record = { queue: this.#parts.queue.name, id: next.id, total: count + parts };
+    await Promise.all([
+      this.#parent.save(next),
+      this.#parent.record(parts === 0 ? 'whole' : 'partial', record),
+      this.#stopIfCancelled(),
+    ]);
     this.#state = next;
     const outcomes = await Promise.allSettled(unsent.map(({ data, options }) => this.#parts.publish(data, options)));
-    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
-    this.#state = { ...next, count: count + parts, sentMs: undefined };
+    const failure = outcomes.find(outcome => outcome.status === 'rejected');
+    if (failure === undefined) this.#state = { ...next, count: count + parts, sentMs: undefined };
+    await this.#stopIfCancelled();
+    if (failure !== undefined) throw failure.reason;
   }
 
   async #unsentOf(round: readonly Outgoing[], sentMs: number): Promise<readonly Outgoing[]> {
@@ -149,13 +156,10 @@ export class BatchPublisher {
     });
   }
 
-  async #cancel(total: number): Promise<never> {
-    await this.#record(total);
+  async #stopIfCancelled(): Promise<void> {
+    const { isCancelled, state } = await this.#parent.status();
+    if (!isCancelled && state !== 'cancelled') return;
     await this.#parent.cancel();
     throw new WarrenError('CANCELLED', `job '${printable(this.#parent.id)}' was cancelled, and so is its batch`);
-  }
-
-  #record(total = this.#state.count): Promise<unknown> {
-    return this.#parent.record({ queue: this.#parts.queue.name, id: this.#state.id, total });
   }
 }

@@ -6,12 +6,13 @@ import { cancelMessage, messageResult, messageState, parsedResult } from '../job
 import { type Link, pathOf } from '../link/link.ts';
 import type { Broker } from '../queues/broker.ts';
 import { type Checks, checked, refuse, shortText } from '../values/checks.ts';
-import { invalid } from '../values/errors.ts';
+import { invalid, messageOf } from '../values/errors.ts';
 import { JSON_TYPE } from '../values/outgoing.ts';
 import { PermanentError } from '../values/permanent-error.ts';
 import { BatchPublisher, type ParentCalls, type PartQueue, type SavedBatch } from './batch-publisher.ts';
-import { jsonOfData } from './job-data.ts';
+import { jsonOfData, parsedData } from './job-data.ts';
 import type { EffectiveArguments } from './job-declaration.ts';
+import { type Schema, validated } from './schema.ts';
 
 /** The number of results that `partResults` asks for at a time. The node returns fewer if they are large. */
 const RESULTS_AHEAD = 1_000;
@@ -38,17 +39,39 @@ export interface BatchProgress {
 
 const FINAL: Checks<FinalJob> = { name: shortText, data: (_, value) => value };
 
-/** Returns the arguments of each job queue of this process. `isFresh`: asks the cluster for them. */
-export const argumentReaders = new WeakMap<object, (isFresh: boolean) => Promise<EffectiveArguments>>();
+interface QueueRules {
+  readonly schema: Schema<unknown, unknown> | undefined;
+  /** `isFresh`: asks the cluster for them. */
+  readArguments(isFresh: boolean): Promise<EffectiveArguments>;
+}
 
-export const takesBatches = (effective: EffectiveArguments): boolean =>
-  effective['x-group-header'] === BATCH_HEADER && effective['x-on-failure'] === 'hold';
+/** What a batch must know of each job queue of this process, and applications need not. */
+export const rulesOfQueues = new WeakMap<object, QueueRules>();
 
-async function checkQueue(parts: PartQueue): Promise<void> {
-  const read = argumentReaders.get(parts);
-  if (read === undefined) return refuse('the queue of a batch', 'a job queue, as warren.jobs returns it', parts);
-  if (takesBatches(await read(false)) || takesBatches(await read(true))) return;
-  throw invalid(`queue '${parts.queue.name}' takes no batches: create it with the option batches: true`);
+/** Why a queue with these arguments takes no batches. A final job would run without a part that has left the queue unfinished. */
+export function unfitForBatches(effective: EffectiveArguments): string | undefined {
+  if (effective['x-group-header'] !== BATCH_HEADER) return 'create it with the option batches: true';
+  if (effective['x-on-failure'] !== 'hold')
+    return "its onFailure is not 'hold', or the cluster's upgrade is not finished";
+  if (effective['x-track'] === undefined) return 'it has several partitions, and so keeps no states of its jobs';
+  const losesParts =
+    effective['x-message-ttl'] !== undefined ||
+    effective['x-overflow'] === 'drop-head' ||
+    effective['x-overflow'] === 'reject-publish-dlx';
+  return losesParts ? 'its argument x-message-ttl or x-overflow would remove parts' : undefined;
+}
+
+/** No part may run if the final job, which has this data, cannot follow. */
+async function checkQueue(parts: PartQueue, data: unknown): Promise<void> {
+  const rules = rulesOfQueues.get(parts);
+  if (rules === undefined) return refuse('the queue of a batch', 'a job queue, as warren.jobs returns it', parts);
+  const json = jsonOfData(data);
+  const why = unfitForBatches(await rules.readArguments(false)) && unfitForBatches(await rules.readArguments(true));
+  if (why !== undefined) throw invalid(`queue '${parts.queue.name}' takes no batches: ${why}`);
+  if (rules.schema === undefined) return;
+  await validated(rules.schema, parsedData(json)).catch(error => {
+    throw invalid(`the final job does not match the schema of queue '${parts.queue.name}': ${messageOf(error)}`);
+  });
 }
 
 /** The job that calls `batch`. */
@@ -69,16 +92,13 @@ export async function publishBatch(
   if (!name) throw invalid('the final job of a batch needs a name, by which its handler tells it from the parts');
   if (typeof items === 'string' || !(Symbol.iterator in Object(items) || Symbol.asyncIterator in Object(items)))
     refuse('the items', 'an array, a generator or a stream', items);
-  // No part may run if the final job cannot follow.
-  jsonOfData(data);
   if (parent.id === undefined) throw new PermanentError('a job without an id cannot have a batch');
-  await checkQueue(parts);
+  await checkQueue(parts, data);
   await new BatchPublisher(callsOf(parent, parent.id), parts).publish(items, name, data);
 }
 
 function callsOf({ broker: { link, questions }, queue, message }: Parent, id: string): ParentCalls {
   const progress = Message.progress(message);
-  const path = pathOf('warren/results/:vhost/:queue/:id', link.vhost, queue, recordIdOf(id));
   return {
     id,
     queue,
@@ -87,7 +107,10 @@ function callsOf({ broker: { link, questions }, queue, message }: Parent, id: st
     newBatchId: randomUUID,
     save: state => progress.record(STEP, state),
     status: () => messageState(questions, queue, id),
-    record: record => link.api('PUT', path, { content_type: JSON_TYPE, payload: JSON.stringify(record) }),
+    record(kind, record) {
+      const path = pathOf('warren/results/:vhost/:queue/:id', link.vhost, queue, recordIdOf(id, kind));
+      return link.api('PUT', path, { content_type: JSON_TYPE, payload: JSON.stringify(record) });
+    },
     cancel: () => cancelMessage(questions, queue, id),
   };
 }

@@ -24,7 +24,7 @@ import {
 import { closed, invalid, WarrenError } from '../values/errors.ts';
 import { JSON_TYPE, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
 import { inSpan } from '../values/tracing.ts';
-import { argumentReaders, type BatchProgress, batchProgress } from './batch.ts';
+import { type BatchProgress, batchProgress, rulesOfQueues } from './batch.ts';
 import { CheckedPublishes } from './checked-publishes.ts';
 import type { Job } from './job.ts';
 import { jsonOfData, knownData, parsedData } from './job-data.ts';
@@ -207,10 +207,13 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     this.#workerWarning = declared.workerWarning;
     this.#schema = schema;
     this.#checked = new CheckedPublishes(broker.link, name);
-    argumentReaders.set(this, async isFresh => {
-      if (isFresh) this.#reading ??= this.#readArguments();
-      await this.#reading;
-      return this.#arguments;
+    rulesOfQueues.set(this, {
+      schema,
+      readArguments: async isFresh => {
+        if (isFresh) this.#reading ??= this.#readArguments();
+        await this.#reading;
+        return this.#arguments;
+      },
     });
   }
 

@@ -169,9 +169,9 @@ async function openSite(run: Run, node: string, management: Management) {
       newBatchId: () => `batch-${++run.requests}`,
       save: mortal(state => wait(2).then(() => saved.set(id, state))),
       status: mortal(() => status('parents', id)),
-      record: mortal(record => {
+      record: mortal((kind, record) => {
         const result = { contentType: undefined, body: Buffer.from(JSON.stringify(record)) };
-        return answer(() => management.results.write(recordOf('parents'), recordIdOf(id), result, false));
+        return answer(() => management.results.write(recordOf('parents'), recordIdOf(id, kind), result, false));
       }),
       cancel: mortal(() => application.cancel(id)),
     };
