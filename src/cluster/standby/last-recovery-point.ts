@@ -1,10 +1,13 @@
 /**
- * Only a majority can set a recovery point. So before a node exits that leaves no majority behind, the standbys must get what was
- * confirmed since the last one:
+ * A recovery point needs a majority of the cluster, and of each shard. So before a node exits that ends one of these, the standbys must get
+ * what was confirmed since the last one:
  *
  * 1. Each node holds its publishers until this one has exited, and waits for the answers to their last publishes.
  * 2. The leader of group 0 names its next recovery point, which therefore has all of these.
  * 3. This node waits until each standby has that recovery point.
+ *
+ * In a large cluster, the other shards could then confirm messages that no standby can get. So publishers stay held until each shard has
+ * its majority again, or until no node has been stopping for `NEXT_STOP_MS`: the operator is then not stopping the whole cluster.
  */
 
 import { type Clock, until } from '../../lib/clock.ts';
@@ -18,6 +21,17 @@ import type { RecoveryPointMaker, StandbyState } from './recovery-point-maker.ts
 const CHECK_MS = 50;
 /** The wait ends if a step, or the next recovery point of a standby that is behind, takes longer. */
 const STALLED_MS = 10_000;
+/** The longest pause between the stops of two nodes in which publishers stay held. */
+const NEXT_STOP_MS = 30_000;
+
+/** `still`: the publishers have been held since an earlier stop, after which there was no recovery point. */
+type HoldReply = 'held' | 'still' | 'unanswered';
+
+export interface ReachedNodes {
+  readonly reachesMajority: boolean;
+  readonly reachesShards: boolean;
+  readonly isAnyStopping: boolean;
+}
 
 interface HoldRequest {
   readonly stopping: NodeId;
@@ -31,7 +45,7 @@ export interface LastRecoveryPointDependencies {
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly maker: Pick<RecoveryPointMaker, 'hurry'>;
   readonly nodeSession: () => NodeSession | undefined;
-  readonly reachesMajority: () => boolean;
+  readonly reached: () => ReachedNodes;
   /** Makes the node apply `holdsPublishes` at once. */
   readonly changed: () => void;
 }
@@ -40,6 +54,8 @@ export class LastRecoveryPoint {
   readonly #deps: LastRecoveryPointDependencies;
   /** For each other node that waits for the standbys: the time by which it has exited. */
   readonly #exitMs = new Map<NodeId, number>();
+  /** Publishers stay held until this time after these nodes have exited. Undefined: they do not. */
+  #nextStopMs: number | undefined;
 
   constructor(deps: LastRecoveryPointDependencies) {
     this.#deps = deps;
@@ -48,13 +64,21 @@ export class LastRecoveryPoint {
   }
 
   get holdsPublishes(): boolean {
-    return this.#exitMs.size > 0;
+    return this.#exitMs.size > 0 || this.#nextStopMs !== undefined;
+  }
+
+  get #isStillHeld(): boolean {
+    return this.#nextStopMs !== undefined && !this.#deps.reached().reachesShards;
   }
 
   tick(): void {
-    const { clock, peers } = this.#deps;
+    const { clock, peers, reached } = this.#deps;
+    const nowMs = clock.monotonicMs();
     for (const [node, exitMs] of this.#exitMs)
-      if (peers.link(node) === undefined || exitMs <= clock.monotonicMs()) this.#exitMs.delete(node);
+      if (peers.link(node) === undefined || exitMs <= nowMs) this.#exitMs.delete(node);
+    if (this.#nextStopMs === undefined) return;
+    if (reached().isAnyStopping) this.#nextStopMs = nowMs + NEXT_STOP_MS;
+    if (this.#nextStopMs <= nowMs || (this.#exitMs.size === 0 && reached().reachesShards)) this.#nextStopMs = undefined;
   }
 
   /**
@@ -70,22 +94,27 @@ export class LastRecoveryPoint {
     if (!standbys.some(standby => peers.link(standby) !== undefined)) return standbys;
     const endMs = clock.monotonicMs() + forMs;
     const request: HoldRequest = { stopping, forMs: exitsInMs };
-    const held = await calls.all('hold-publishes', request, peers.nodes(), Math.min(forMs / 2, STALLED_MS));
+    const held = await calls.all<HoldReply>('hold-publishes', request, peers.nodes(), Math.min(forMs / 2, STALLED_MS));
+    // The node that has ended the majority of a shard has waited for the standbys, or has reported that it could not.
+    if (this.#isStillHeld && held.every(({ answer }) => answer === 'still')) return [];
     const number = await this.#poll(endMs, async () =>
       (await calls.all<number>('next-recovery-point', null)).map(({ answer }) => answer).find(Boolean),
     );
     if (number === undefined) return standbys;
     const have = await Promise.all(standbys.map(standby => this.#reaches(standby, number, endMs)));
-    const areHeld = held.every(({ node, answer }) => answer === true || peers.link(node) === undefined);
+    const areHeld = held.every(({ node, answer }) => answer === 'held' || peers.link(node) === undefined);
     return standbys.filter((_, i) => !(areHeld && have[i]));
   }
 
-  async #hold({ stopping, forMs }: HoldRequest): Promise<boolean> {
-    const { clock, changed, nodeSession } = this.#deps;
+  async #hold({ stopping, forMs }: HoldRequest): Promise<HoldReply> {
+    const { clock, changed, nodeSession, reached } = this.#deps;
     this.#exitMs.set(stopping, clock.monotonicMs() + forMs);
+    if (this.#isStillHeld) return 'still';
+    if (reached().reachesShards) this.#nextStopMs = clock.monotonicMs() + NEXT_STOP_MS;
     changed();
     const asked = nodeSession()?.askedSoFar();
-    return (await until(clock, () => asked?.isAnswered() !== false, { forMs: STALLED_MS, everyMs: CHECK_MS })) === true;
+    const isAnswered = () => asked?.isAnswered() !== false;
+    return (await until(clock, isAnswered, { forMs: STALLED_MS, everyMs: CHECK_MS })) ? 'held' : 'unanswered';
   }
 
   /** Whether the standby gets this recovery point. One that is down, or is being filled, is not awaited. */
@@ -105,11 +134,11 @@ export class LastRecoveryPoint {
 
   /** Resolves with the first answer, or with undefined if the time is over or the majority is lost. */
   async #poll<Answer>(endMs: number, ask: () => Promise<Answer | undefined>): Promise<Answer | undefined> {
-    const { clock, reachesMajority } = this.#deps;
+    const { clock, reached } = this.#deps;
     const forMs = Math.min(endMs - clock.monotonicMs(), STALLED_MS);
     const outcome = async () => {
       const answer = await ask();
-      return answer === undefined && reachesMajority() ? undefined : { answer };
+      return answer === undefined && reached().reachesMajority ? undefined : { answer };
     };
     return (await until(clock, outcome, { forMs, everyMs: CHECK_MS }))?.answer;
   }

@@ -96,6 +96,63 @@ describe('a standby', () => {
     expect(all).toEqual(Array.from({ length: sent }, (_, i) => i));
   });
 
+  /** Five nodes with a standby, a queue in each shard, and a publisher that sends to all of them. `order` begins with two nodes of one shard. */
+  async function busyCluster() {
+    const cluster = await ShellCluster.formed({ nodes: 5 });
+    const { world } = cluster;
+    cluster.follow(SITE);
+    await untilFollowed(cluster);
+    const { members, shards } = cluster.leaderOf()!.cluster!.replicas.metadata.machine;
+    const first = shards.list()[0]!.replicas.map(id => members.get(id)!.name);
+    const order = [...new Set([...first, ...cluster.names])];
+    const publisher = await cluster.client(order.at(-1)!);
+    const queues = Array.from({ length: 10 }, (_, i) => `queue-${i}`);
+    for (const queue of queues) await publisher.declare(queue);
+    let sent = 0;
+    const publish = (): void => {
+      if (publisher.connection.mayPublish) publisher.publish(queues[sent % queues.length]!, String(sent++));
+      world.schedule(20, publish, publisher.node.life);
+    };
+    publish();
+    /** The steps of `node.ts`, and a pause as between two commands of an operator. */
+    const stop = async (name: string): Promise<void> => {
+      const { members, standbys } = cluster.node(name).cluster!;
+      await world.answer('the handover', members.handOver(2_000));
+      await world.answer('the wait for the standby', standbys.beforeExit(28_000));
+      cluster.kill(name);
+      await world.run(10_000);
+    };
+    return { cluster, order, publisher, queues, stop, confirmed: () => sent - publisher.unanswered };
+  }
+
+  it('has every confirmed message after five nodes have stopped one after the other', async () => {
+    const { cluster, order, queues, stop, confirmed } = await busyCluster();
+    for (const name of order) await stop(name);
+    cluster.kill(SITE);
+    await cluster.failOver(SITE);
+    cluster.start(SITE);
+    await cluster.allReady();
+    const reader = await cluster.client(SITE);
+    let stored = 0;
+    for (const queue of queues) stored += Number(await reader.count(queue));
+    expect(confirmed()).toBeGreaterThan(0);
+    expect(stored).toBeGreaterThanOrEqual(confirmed());
+  });
+
+  it.each(['returns', 'stays away'])('holds publishers only briefly for a stopped node that %s', async what => {
+    const { cluster, order, publisher, stop } = await busyCluster();
+    await stop(order[0]!);
+    expect(publisher.connection.mayPublish).toBe(true);
+    await stop(order[1]!);
+    expect(publisher.connection.mayPublish).toBe(false);
+    if (what === 'returns') cluster.start(order[1]!);
+    await cluster.world.until(
+      'it may publish',
+      () => publisher.connection.mayPublish,
+      what === 'returns' ? 10_000 : 21_000,
+    );
+  });
+
   it('lets the cluster continue if the node that prepares a switchover fails', async () => {
     const cluster = await ShellCluster.formed();
     const { world } = cluster;
