@@ -490,6 +490,12 @@ describe('the code base', () => {
     expect(others.filter(({ text }) => pattern.test(text)).map(({ path }) => path)).toEqual([]);
   });
 
+  it('lets no rule of the machine read a meaning into a text', () => {
+    const rules = sources.filter(({ path }) => path.startsWith('src/queue/rules/'));
+    const translation = /\b(isRetried|reports[A-Z]\w*|roleOf)\(|\bREVOKED\b/;
+    expect(rules.filter(({ text }) => translation.test(text)).map(({ path }) => path)).toEqual([]);
+  });
+
   it('has each text that a mutant replaces exactly once', () => {
     const patches = MUTANTS.flatMap(mutant => [mutant, ...(mutant.also ?? [])]);
     const wrong = patches.filter(({ file, find }) => readFileSync(join(root, file), 'utf8').split(find).length !== 2);

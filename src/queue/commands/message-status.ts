@@ -54,7 +54,7 @@ export interface StatusDetails {
 }
 export const DETAILS = ['worker', 'reason', 'exchange', 'routingKey'] as const satisfies (keyof StatusDetails)[];
 
-/** Whether a message has ended because its worker has published a retry, which continues the job. */
+/** Whether a message has ended because its worker has published a retry, which continues the job. Rules use `EndPage.isRetriedAt`. */
 export const isRetried = ({ state, reason, exchange }: StatusDetails & { readonly state: MessageState }): boolean =>
   state === 'rejected' && exchange === undefined && reportsRetry(reason);
 

@@ -5,7 +5,7 @@ import { withoutNumbers } from '../../message/failure-reason.ts';
 import { shortened } from '../../message/text.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
 import { END_REASON_BYTES_MAX, END_TEXT_CHARS_MAX, END_TEXTS_MAX, IDS_PER_PAGE } from '../commands/limits.ts';
-import { DETAILS, MESSAGE_STATES, type MessageEnd, type StatusDetails } from '../commands/message-status.ts';
+import { DETAILS, isRetried, MESSAGE_STATES, type MessageEnd, type StatusDetails } from '../commands/message-status.ts';
 import { PageKind } from './checkpoint-pages.ts';
 import { IdPage } from './id-page.ts';
 
@@ -16,6 +16,8 @@ const RUNTIME_MS_MAX = 0xffff_fffe;
 const EXACT_SHARE = 0.5;
 /** The rest of the room is left to workers and targets, which more ends have in common. */
 const REASONS_SHARE = 0.75;
+/** A flag in `#ends`, which is not stored: see `isRetriedAt`. */
+const RETRIED = 0x80;
 
 /** Stands for the offset of a message that was replayed from the history of its queue, and has no copy of its own there. */
 export const REPLAYED = -1;
@@ -109,6 +111,18 @@ export class EndPage extends IdPage {
       own[i] = text;
     }
     if (own !== undefined || this.#own !== undefined) this.#addOwn(slot, own ?? []);
+    this.#deriveFlag(slot);
+  }
+
+  /** Whether the message has ended because its worker has published a retry, which continues the job. */
+  isRetriedAt(slot: number): boolean {
+    return (this.#ends[slot]! & RETRIED) !== 0;
+  }
+
+  /** Pages and backups say this only by a text. It is read as it is stored, so that a page has the same flags after it was decoded. */
+  #deriveFlag(slot: number): void {
+    const state = this.howAt(slot);
+    if (state === 'rejected' && isRetried({ state, ...this.endAt(slot) })) this.#ends[slot]! |= RETRIED;
   }
 
   #addOwn(slot: number, texts: readonly (string | undefined)[]): void {
@@ -136,7 +150,7 @@ export class EndPage extends IdPage {
   }
 
   howAt(slot: number): MessageEnd {
-    return MESSAGE_STATES[this.#ends[slot]!] as MessageEnd;
+    return MESSAGE_STATES[this.#ends[slot]! & ~RETRIED] as MessageEnd;
   }
 
   #textOf(slot: number, detail: number): string | undefined {
@@ -195,7 +209,7 @@ export class EndPage extends IdPage {
     out.u8(this.#texts.length);
     for (const text of this.#texts) out.string(text);
     for (let slot = 0; slot < this.count; slot++) {
-      out.u8(this.#ends[slot]!);
+      out.u8(this.#ends[slot]! & ~RETRIED);
       out.u16(this.#attempts[slot]!);
       for (let i = 0; i < DETAILS.length; i++) out.u8(this.#details[slot * DETAILS.length + i]!);
     }
@@ -222,12 +236,16 @@ export class EndPage extends IdPage {
     for (let slot = 0; slot < page.count && from.remaining > 0; slot++) page.#runtimes[slot] = from.u32();
     if (from.remaining > 0) page.#offsets = new Float64Array(page.#ends.length);
     for (let slot = 0; slot < page.count && from.remaining > 0; slot++) page.#offsets![slot] = from.u48();
-    if (from.remaining === 0) return page;
-    if (page.#offsets!.every(offset => offset === 0)) page.#offsets = undefined;
-    const ends = new Uint32Array(IDS_PER_PAGE);
-    for (let slot = 0; slot < page.count; slot++) ends[slot] = from.u32();
-    page.#own = { ends, bytes: tightCopy(from.bytes(from.remaining)) };
+    if (from.remaining > 0) page.#readOwnTexts(from);
+    for (let slot = 0; slot < page.count; slot++) page.#deriveFlag(slot);
     return page;
+  }
+
+  #readOwnTexts(from: ByteReader): void {
+    if (this.#offsets!.every(offset => offset === 0)) this.#offsets = undefined;
+    const ends = new Uint32Array(IDS_PER_PAGE);
+    for (let slot = 0; slot < this.count; slot++) ends[slot] = from.u32();
+    this.#own = { ends, bytes: tightCopy(from.bytes(from.remaining)) };
   }
 }
 

@@ -2,7 +2,7 @@ import type { Digest } from '../../../lib/digest.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { trackedDigestIn } from '../../../message/message-block.ts';
 import { ATTEMPTS_MAX, RETRIES_COUNTED_MAX } from '../../commands/limits.ts';
-import { type FailedAttemptView, isRetried, type MessageEnd } from '../../commands/message-status.ts';
+import type { FailedAttemptView, MessageEnd } from '../../commands/message-status.ts';
 import { knowsRetries } from '../../commands/queue-config.ts';
 import { IS_DELAYED_RETRY } from '../../pages/chunk-storage.ts';
 import type { EndPage } from '../../pages/end-page.ts';
@@ -46,12 +46,11 @@ export function publishedRetries(
   const earlierEnds = tracking.ends.entriesOf(id, timeMs, track);
   if (hasEnded) earlierEnds.next();
   for (const entry of earlierEnds) {
-    const end = entry.page.endAt(entry.slot);
-    if (!isRetried({ ...end, state: end.how }) || failed.length === RETRIES_COUNTED_MAX) {
+    if (isFinal(entry) || failed.length === RETRIES_COUNTED_MAX) {
       sinceMs = entry.page.timeAt(entry.slot);
       break;
     }
-    attempts += end.attempts;
+    attempts += entry.page.endAt(entry.slot).attempts;
     failed.push(attemptAt(entry));
   }
   const ends = failed.length;
@@ -83,8 +82,7 @@ export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: 
   const id = stage?.retry ? trackedDigestIn(ids) : undefined;
   if (state.version < VERSIONS.v74 || id === undefined || config.track === undefined) return false;
   // The acknowledgement of the attempt can come before its retry.
-  const last = tracking!.ends.find(id, state.timeMs, config.track);
-  if (!tracking!.living.knows(id) && (last === undefined || isFinal(last))) return false;
+  if (!tracking!.living.knows(id) && !awaitsRetry(state, queue, id)) return false;
   // An attempt that is cancelled and submitted again leaves no end.
   const mark = lastCancellation(state, queue, id);
   if (mark?.how === 'lifted' && mark.atMs > sinceMs) return true;
@@ -96,7 +94,11 @@ export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: 
   return tracking!.knownSinceMs(state.timeMs, config.track) > sinceMs;
 }
 
-function isFinal({ page, slot }: { readonly page: EndPage; readonly slot: number }): boolean {
-  const end = page.endAt(slot);
-  return !isRetried({ ...end, state: end.how });
+/** Whether the last message with this id has ended with a published retry, which has not arrived. */
+export function awaitsRetry({ timeMs }: ShardState, { config, tracking }: QueueState, id: Digest): boolean {
+  if (config.track === undefined || tracking === undefined || tracking.living.knows(id)) return false;
+  const last = tracking.ends.find(id, timeMs, config.track);
+  return last !== undefined && !isFinal(last);
 }
+
+const isFinal = ({ page, slot }: { readonly page: EndPage; readonly slot: number }): boolean => !page.isRetriedAt(slot);
