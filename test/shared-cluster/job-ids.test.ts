@@ -83,6 +83,21 @@ it('gives each copy from the history an id of its own, and shows its state for t
   expect([ids.length, new Set([...ids, 'a']).size, (await original.status()).state]).toEqual([2, 3, 'purged']);
 });
 
+it('replays no job whose edited copy waits or is done', async () => {
+  await channel.assertQueue('edited', { arguments: { 'x-history-max-age': '1h' } });
+  const jobs = await warren.jobs('edited');
+  await jobs.publish(1, { id: 'a' });
+  await jobs.queue.purge();
+  const path = '/api/warren/queues/%2F/edited/history/0/resend';
+  await http.ask('POST', path, { ...((await http.get(path)) as object), payload: '2' });
+  await said('messages', 'replay', 'edited');
+  expect(await jobs.counts()).toMatchObject({ waiting: 1 });
+  await worker.finish(await worker.take('edited'));
+  await expect.poll(() => jobs.counts()).toMatchObject({ waiting: 0, running: 0 });
+  await said('messages', 'replay', 'edited', '--not-done');
+  expect(await jobs.counts()).toMatchObject({ waiting: 0 });
+});
+
 it.each([undefined, 'message-id', 'order'])('stores the id of a command once, with ids in %s', async header => {
   const jobs = await warren.jobs(`typed-${header}`, header === undefined ? {} : { deduplicationHeader: header });
   for (let i = 0; i < 2; i++) await said('messages', 'publish', jobs.queue.name, '1', '--id', 'a');

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { KeptOrder } from '../../../src/admin/messages/kept-messages.ts';
 import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
+import type { FieldValue } from '../../../src/message/field-table.ts';
 import { ID_HEADER } from '../../../src/message/job-key.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import type { TaskKey } from '../../../src/service-definitions/task.ts';
@@ -10,7 +11,7 @@ import { Scene } from './watched-scene.ts';
 
 /** A replay has an id of its own, and still belongs to the job that it repeats. */
 
-async function jobQueue() {
+async function jobQueue(settings: Record<string, FieldValue> = {}) {
   const scene = await Scene.begin();
   const { client, shell } = scene;
   const { replays, redrives } = scene.watched.management;
@@ -22,6 +23,7 @@ async function jobQueue() {
     'x-cache-ttl': int(86_400_000),
     'x-dead-letter-exchange': text(''),
     'x-dead-letter-routing-key': text('failed'),
+    ...settings,
   });
   const finish = async (task: TaskKey): Promise<void> => {
     await shell.world.until('the task ends', () => endOfTask(shell, task) !== undefined);
@@ -29,6 +31,7 @@ async function jobQueue() {
   const order = { vhost, user: 'guest', rate: undefined };
   return {
     waiting: () => client.count('jobs'),
+    wait: (ms: number) => shell.world.run(ms),
     purge: () => scene.done(client.session.purgeQueue('jobs')),
     async publish(messageId: string): Promise<void> {
       const headers = table({ [ID_HEADER]: text(messageId) });
@@ -51,22 +54,37 @@ async function jobQueue() {
   };
 }
 
-it('keeps the id of a job that is done when a purge takes its replay', async () => {
-  const jobs = await jobQueue();
+const ID_HEADERS = [ID_HEADER, 'message-id'];
+
+it.each(ID_HEADERS)(
+  'keeps the id of a job that is done when a purge takes its replay, with ids in %s',
+  async header => {
+    const jobs = await jobQueue({ 'x-deduplication-header': text(header) });
+    await jobs.publish('pay');
+    await jobs.work('settle');
+    await jobs.replay();
+    await jobs.purge();
+    await jobs.publish('pay');
+    expect(await jobs.waiting()).toBe(0);
+  },
+);
+
+it.each(ID_HEADERS)('lets the replay of a purged job take its id again, with ids in %s', async header => {
+  const jobs = await jobQueue({ 'x-deduplication-header': text(header) });
   await jobs.publish('pay');
-  await jobs.work('settle');
-  await jobs.replay();
   await jobs.purge();
+  await jobs.replay();
   await jobs.publish('pay');
-  expect(await jobs.waiting()).toBe(0);
+  expect(await jobs.waiting()).toBe(1);
 });
 
-it('lets the replay of a purged job take its id again', async () => {
-  const jobs = await jobQueue();
+it('skips a job whose replay has waited for longer than the queue tracks ends', async () => {
+  const jobs = await jobQueue({ 'x-track': text('1m') });
   await jobs.publish('pay');
   await jobs.purge();
   await jobs.replay();
-  await jobs.publish('pay');
+  await jobs.wait(70_000);
+  await jobs.replay();
   expect(await jobs.waiting()).toBe(1);
 });
 

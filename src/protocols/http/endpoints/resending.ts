@@ -97,7 +97,8 @@ async function sendAgain(
     const copy = randomUUID();
     const restarted = restartedProperties(encodeProperties(withReturn(call, known, edited)), copy);
     const needsId = replayed !== undefined && edited.messageId === before.messageId;
-    return decodeProperties(needsId ? call.management.replays.withOwnId(replayed, restarted, copy) : restarted)!;
+    const own = needsId ? call.management.replays.editedCopy(replayed, restarted, copy) : undefined;
+    return { ...decodeProperties(own?.properties ?? restarted)!, replayOf: own?.replayOf };
   });
   const event = { event: 'messages.returned', vhost: queue.vhost, object: call.path.queue } as const;
   if (isRouted) call.management.operator?.did({ ...event, messages: 1 });

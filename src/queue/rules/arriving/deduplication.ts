@@ -3,6 +3,7 @@ import type { Digest } from '../../../lib/digest.ts';
 import type { QueueId } from '../../../lib/ids.ts';
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
+import { trackedDigestIn } from '../../../message/message-block.ts';
 import { type Deduplication, keepsLast } from '../../commands/queue-config.ts';
 import { IdPage } from '../../pages/id-page.ts';
 import { Deadline } from '../../state/deadlines.ts';
@@ -14,9 +15,13 @@ import { isRetryOfNewLife } from '../remembering/published-retries.ts';
 import { takeTurnOf } from '../waiting/waiting.ts';
 import { holdId, holdsIds, isIdPurged } from './held-ids.ts';
 
-/** The id of the arriving message in the header that the queue uses. */
-export const idOf = ({ arriving: { ids } }: ShardState, { header }: Deduplication): Digest | undefined =>
-  ids?.find(id => id.header === header)?.digest;
+/** The id of the arriving message in the header that the queue uses. If that is the new id of a replay, the id of its original counts. */
+export function idOf({ arriving: { ids, replayOf } }: ShardState, { header }: Deduplication): Digest | undefined {
+  const id = ids?.find(one => one.header === header)?.digest;
+  if (id === undefined || replayOf === undefined) return id;
+  const own = trackedDigestIn(ids);
+  return id.every((word, i) => word === own?.[i]) ? replayOf.digest : id;
+}
 
 /**
  * Whether the key of the arriving message decides about it. Such a message is a duplicate only while a job with that key is in the queue

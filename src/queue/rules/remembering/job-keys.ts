@@ -14,7 +14,8 @@ import { takeTurnOf } from '../waiting/waiting.ts';
  *
  * The last job that has arrived with a key holds it until it leaves the queue (`Tracking.keys`). It then leaves an alias among the ends:
  * a record with the job's id, under a digest that follows from the key. So the alias is forgotten, and backed up, with the job's end. A
- * replay leaves such an alias for the id of its original.
+ * replay leaves such an alias for the id of its original. It may wait for longer than that lasts, so it also holds a key that stands for
+ * the alias, unless it has a key of its own.
  *
  * Two jobs hold one key only while a consumer has the first, and the second is its follower (`arriving/last-messages.ts`).
  */
@@ -35,13 +36,21 @@ function findAlias({ timeMs }: ShardState, { tracking, config }: QueueState, kin
   return found && { jobId: found.page.endAt(found.slot).reason!, atMs: found.page.timeAt(found.slot) };
 }
 
+/** The key of a replay of the job with this id. `aliasDigest` undoes itself, so the alias that this key leaves is that of the replay. */
+const keyOfReplay = (id: Digest): Digest => aliasDigest('key', aliasDigest('replay', id));
+
 /** The id of the last replay of the job with this id. */
-export const replayIdOf = (state: ShardState, queue: QueueState, id: Digest): string | undefined =>
-  findAlias(state, queue, 'replay', id)?.jobId;
+export function replayIdOf(state: ShardState, queue: QueueState, id: Digest): string | undefined {
+  const position = queue.tracking!.keys.find(keyOfReplay(id));
+  if (position === NOT_FOUND) return findAlias(state, queue, 'replay', id)?.jobId;
+  const chunk = queue.messages.chunkOfHeld(position);
+  return keyedIdAt(chunk.storage!, chunk.slotOf(position));
+}
 
 /** Records the key of the arriving message, which the queue has stored at `position`, and the job that it replays. */
 export function recordAliases(state: ShardState, queue: QueueState, position: number): void {
-  const { key = sharedKeyOf(state), replayOf } = state.arriving;
+  const { key: own = sharedKeyOf(state), replayOf } = state.arriving;
+  const key = own ?? (replayOf && { digest: keyOfReplay(replayOf.digest), jobId: replayOf.jobId });
   if (replayOf !== undefined) addAlias(state, queue, 'replay', replayOf);
   if (key === undefined) return;
   const { messages, tracking } = queue;
