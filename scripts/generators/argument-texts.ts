@@ -64,24 +64,35 @@ const PRECEDENCE = { smaller: 'smaller', argument: 'argument', 'by-type': 'by ty
 /** docs/reference/arguments.md with its tables as they have to be: between comments that name them. */
 export function withArgumentTables(page: string): string {
   const ofQueues = QUEUE_ARGUMENTS.filter(isEffective).map(argument => [
-    ...cellsOf(argument),
+    nameCell(argument),
+    valueCell(argument),
     policyCell(argument),
-    meaningCell(argument),
+    [argument.meaning, ...typeRemarks(argument)].join(' '),
   ]);
   const idle = QUEUE_ARGUMENTS.filter(({ queues, streams }) => !hasEffect(queues) && !hasEffect(streams));
-  const ofConsumers = CONSUMER_ARGUMENTS.map(argument => [...cellsOf(argument), meaningCell(argument)]);
-  const head = ['argument', 'quorum, classic', 'stream', 'value'];
-  const first = replaceTable(page, 'arguments of queues', [[...head, 'policy', 'meaning'], ...ofQueues]);
+  const ofConsumers = CONSUMER_ARGUMENTS.map(argument => [
+    nameCell(argument),
+    textOf(argument.queues, argument),
+    textOf(argument.streams, argument),
+    valueCell(argument),
+    argument.meaning,
+  ]);
+  const first = replaceTable(page, 'arguments of queues', [['argument', 'value', 'policy', 'meaning'], ...ofQueues]);
   const second = replaceText(first, 'arguments without effect', `${idle.map(({ name }) => `\`${name}\``).join(', ')}.`);
-  return replaceTable(second, 'arguments of consumers', [[...head, 'meaning'], ...ofConsumers]);
+  const head = ['argument', 'quorum, classic', 'stream', 'value', 'meaning'];
+  return replaceTable(second, 'arguments of consumers', [head, ...ofConsumers]);
 }
 
-const cellsOf = (argument: Argument): string[] => [
-  `\`${argument.name}\``,
-  textOf(argument.queues, argument),
-  textOf(argument.streams, argument),
-  valueCell(argument),
-];
+const nameCell = ({ name, more }: Argument): string =>
+  more === undefined ? `\`${name}\`` : `[\`${name}\`](../${more})`;
+
+/** The page says that an argument works for queues and is refused for streams, so only the exceptions get a remark. */
+function typeRemarks(argument: QueueArgument): string[] {
+  const [queues, streams] = [textOf(argument.queues, argument), textOf(argument.streams, argument)];
+  if (queues !== 'effective') return [`Only for streams; other queues ${queues === '406' ? 'refuse' : 'ignore'} it.`];
+  if (streams === '406') return [];
+  return [streams === 'effective' ? 'Also for streams.' : 'Streams ignore it.'];
+}
 
 function valueCell({ unit, value: { form, choices, example } }: Argument): string {
   if (choices !== undefined) return choices.map(choice => `\`${choice}\``).join(', ');
@@ -94,9 +105,6 @@ function policyCell({ policy }: QueueArgument): string {
   const word = policy.precedence === undefined ? 'ignored' : PRECEDENCE[policy.precedence];
   return policy.key === undefined ? word : `${word}, as \`${policy.key}\``;
 }
-
-const meaningCell = ({ meaning, more }: Argument): string =>
-  more === undefined ? meaning : `${meaning} [More](../${more})`;
 
 export function replaceTable(page: string, name: string, rows: readonly (readonly string[])[]): string {
   const [head, ...rest] = rows.map(cells => `| ${cells.join(' | ')} |`);

@@ -1,6 +1,7 @@
 import { allCommands } from '../../src/cli/command-table.ts';
 import { CONNECTION_FLAGS } from '../../src/cli/lib/admin-client.ts';
 import { type Command, optionsOf, typed } from '../../src/cli/lib/command.ts';
+import { SEARCH_FLAGS } from '../../src/cli/lib/search-flags.ts';
 import { replaceTable } from './argument-texts.ts';
 
 const COMMANDS = (await allCommands()).filter(({ isSuperseded }) => !isSuperseded);
@@ -10,8 +11,8 @@ const COMMON = ['json', 'columns', 'vhost'];
 /** docs/reference/cli.md with the table of all commands. */
 export const withCommandTable = (page: string): string =>
   replaceTable(page, 'commands', [
-    ['command', 'effect', 'options'],
-    ...COMMANDS.map(command => [`\`${typed(command).replaceAll('|', '\\|')}\``, command.help, flagsCell(command)]),
+    ['command', 'effect and options'],
+    ...COMMANDS.map(command => [`\`${typed(command).replaceAll('|', '\\|')}\``, effectCell(command)]),
   ]);
 
 /** src/gen/command-summaries.ts: for each first word, the second words, or the description of a command that has only one word. */
@@ -24,8 +25,14 @@ export function commandSummariesSource(): string {
   return `// Generated from the commands by \`npm run generate\`.\n\nexport const COMMAND_SUMMARIES: Readonly<Record<string, string>> = ${table};\n`;
 }
 
-const flagsCell = (command: Command): string =>
-  optionsOf(command)
+const FILTERS = SEARCH_FLAGS.map(({ name }) => name);
+
+function effectCell(command: Command): string {
+  const names = optionsOf(command)
     .filter(flag => !CONNECTION_FLAGS.includes(flag) && !COMMON.includes(flag.name))
-    .map(({ name }) => `\`--${name}\``)
-    .join(', ');
+    .map(({ name }) => name);
+  const hasFilters = FILTERS.every(name => names.includes(name));
+  const own = names.filter(name => !hasFilters || !FILTERS.includes(name)).map(name => `\`--${name}\``);
+  const options = hasFilters ? ['the [filters](dead-letters.md#filters)', ...own] : own;
+  return options.length === 0 ? command.help : `${command.help} (${options.join(', ')})`;
+}

@@ -1,37 +1,53 @@
 import { ENDPOINTS } from '../../src/protocols/http/endpoints.ts';
-import { type Action, type Endpoint, methodsOf } from '../../src/protocols/http/requests/endpoint.ts';
-import { replaceTable, replaceText } from './argument-texts.ts';
+import { type Action, methodsOf } from '../../src/protocols/http/requests/endpoint.ts';
+import { replaceText } from './argument-texts.ts';
 
 const isOwn = (path: string): boolean =>
   /^\/(warren|schedules|openapi)|\/(pause|resume|parts|rate|redrive|relocate|turns)$/.test(path);
 
-/** docs/reference/http-api.md with the paths of RabbitMQ, and the table of Warren's own. Paths with the same actions share a row. */
-export function withEndpointTable(page: string): string {
+/** docs/reference/http-api.md with the paths of RabbitMQ, and Warren's own routes by the tag that they need. */
+export function withEndpointLists(page: string): string {
   const all = Object.keys(ENDPOINTS).sort();
   // The routes of the command line are not meant for applications; openapi.json describes them.
-  const paths = all.filter(path => isOwn(path) && !path.startsWith('/warren/cli/'));
-  const others = all.filter(path => !isOwn(path)).map(pathCell);
-  return replaceTable(replaceText(page, 'endpoints of RabbitMQ', `${others.join(', ')}.`), 'endpoints', [
-    ['below `/api`', 'methods and tags', 'content'],
-    ...Array.from(new Set(paths.map(path => ENDPOINTS[path]!)), endpoint => {
-      const own = paths.filter(path => ENDPOINTS[path] === endpoint);
-      return [own.map(pathCell).join(', '), methodsCell(endpoint), endpoint.about.replaceAll('](', '](../')];
-    }),
-  ]);
+  const own = all.filter(path => isOwn(path) && !path.startsWith('/warren/cli/')).flatMap(routesAt);
+  const lists = Array.from(
+    Map.groupBy(own, headingOf),
+    ([heading, routes]) => `- ${heading}: ${routes.map(linkOf).join(', ')}.`,
+  );
+  const others = all.filter(path => !isOwn(path)).map(path => `\`${pathText(path)}\``);
+  return replaceText(
+    replaceText(page, 'endpoints of RabbitMQ', `${others.join(', ')}.`),
+    'endpoints',
+    lists.sort().join('\n'),
+  );
 }
 
-const pathCell = (path: string): string =>
-  `\`${path.slice(1).replace(/:(\w+)/g, (_, name: string) => name.toUpperCase())}\``;
+/** The methods of one path that need the same tag. */
+interface Route {
+  readonly path: string;
+  readonly methods: readonly string[];
+  readonly tag: Action['tag'];
+  readonly about: string;
+}
 
-const TAGS: Readonly<Record<string, string>> = { anybody: 'without login', user: 'every user' };
+function routesAt(path: string): Route[] {
+  const endpoint = ENDPOINTS[path]!;
+  const byTag = Map.groupBy(methodsOf(endpoint), method => endpoint[method]!.tag);
+  return Array.from(byTag, ([tag, methods]) => ({ path, methods, tag, about: endpoint.about }));
+}
 
-/** Returns the methods with the tag that callers need. */
-function methodsCell(endpoint: Endpoint): string {
-  const methods = methodsOf(endpoint);
-  const tags = new Set(methods.map(method => endpoint[method]!.tag));
-  const cellOf = (tag: Action['tag']): string => {
-    const own = methods.filter(method => endpoint[method]!.tag === tag).map(method => `\`${method}\``);
-    return `${own.join(', ')}: ${TAGS[tag] ?? tag}`;
-  };
-  return Array.from(tags, cellOf).join('; ');
+function headingOf({ tag, path }: Route): string {
+  if (tag === 'anybody') return '**without login**';
+  if (tag === 'user') return '**every user**';
+  return tag === 'management' && path.includes('/queues/:vhost/:queue/') ? `**${tag}**, for one queue` : `**${tag}**`;
+}
+
+const pathText = (path: string): string => path.slice(1).replace(/:(\w+)/g, (_, name: string) => name.toUpperCase());
+
+const nameOf = ({ methods, path }: Route): string => `\`${methods.join(', ')} ${pathText(path)}\``;
+
+/** The name of a route, which leads to the first page that its description names. */
+function linkOf(route: Route): string {
+  const target = /\]\(([^)]*)\)/.exec(route.about)?.[1];
+  return target === undefined ? nameOf(route) : `[${nameOf(route)}](../${target})`;
 }

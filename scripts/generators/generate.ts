@@ -6,7 +6,7 @@ import { answerSchemasSource } from './answer-schemas.ts';
 import { queueOptionsSource, withArgumentTables } from './argument-texts.ts';
 import { withAuditTable } from './audit-texts.ts';
 import { commandSummariesSource, withCommandTable } from './command-texts.ts';
-import { withEndpointTable } from './endpoint-texts.ts';
+import { withEndpointLists } from './endpoint-texts.ts';
 import { withNumberTable } from './number-texts.ts';
 import { withSettingsTable } from './settings-table.ts';
 
@@ -18,7 +18,7 @@ const PAGES: Readonly<Record<string, (page: string) => string>> = {
   'docs/reference/audit-events.md': withAuditTable,
   'docs/reference/configuration.md': withSettingsTable,
   'docs/reference/cli.md': withCommandTable,
-  'docs/reference/http-api.md': withEndpointTable,
+  'docs/reference/http-api.md': withEndpointLists,
   'docs/reference/queue-metrics.md': withNumberTable,
 };
 

@@ -104,17 +104,22 @@ const hold = (counts: Readonly<Record<string, number>>) =>
 const PASSWORD = { env: { PASSWORD: 'secret' } };
 
 /** Restarts the worker of a sample while there are jobs. Each job begins once, and one that counted as failed would be lost. */
-async function restart(code: string, given: Readonly<Record<string, unknown>>, jobs: Options.AssertQueue = {}) {
-  await channel.assertQueue('jobs', jobs);
-  await run('policies', 'set', 'once', '^jobs$', '{"delivery-limit":0}');
+async function restart(
+  code: string,
+  given: Readonly<Record<string, unknown>>,
+  queue = 'jobs',
+  options: Options.AssertQueue = {},
+) {
+  await channel.assertQueue(queue, options);
+  await run('policies', 'set', 'once', `^${queue}$`, '{"delivery-limit":0}');
   const bodies = Array.from({ length: 100 }, (_, i) => `${i}`);
-  await send('jobs', ...bodies);
+  await send(queue, ...bodies);
   const began: string[] = [];
   const work = async (body: unknown) => {
     const text = body instanceof Uint8Array ? Buffer.from(body).toString() : String(body);
     // Each start of a sample publishes another job.
     if (bodies.includes(text)) began.push(text);
-    await channel.checkQueue('jobs');
+    await channel.checkQueue(queue);
   };
   while (began.length < bodies.length) {
     const count = Math.min(began.length + 10, bodies.length);
@@ -155,7 +160,7 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await hold({ mails: 0, 'mails.failed': 0 });
   },
   'docs/reference/amqp-1.0.md, AMQP 1.0': async code => {
-    await channel.assertQueue('jobs');
+    await channel.assertQueue('greetings');
     const read: unknown[] = [];
     let client: Connection | undefined;
     const connect = (options: ConnectionOptions) => {
@@ -163,9 +168,9 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
       return client;
     };
     await runSample(code, { rhea: { connect }, console: { log: (body: unknown) => read.push(body) } });
-    await eventually('the job', () => read.length === 1);
+    await eventually('the greeting', () => read.length === 1);
     expect(read).toEqual(['hello']);
-    await hold({ jobs: 0 });
+    await hold({ greetings: 0 });
     client!.close();
   },
   'docs/reference/client.md, Node.js client': async code => {
@@ -180,14 +185,14 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     const seen: unknown[] = [];
     const running = runSample(code, { ...around, work: async (job: unknown) => seen.push(job) === 1 && fail() });
     await eventually('the job that fails', () => seen.length === 1);
-    const jobs = await warren.existingQueue('jobs');
-    await jobs.publishAll(['no JSON', { order: 18 }]);
+    const orders = await warren.existingQueue('orders');
+    await orders.publishAll(['no JSON', { order: 18 }]);
     await eventually('the job behind it', () => seen.length === 2);
-    await hold({ jobs: 0, 'jobs.failed': 2 });
+    await hold({ orders: 0, 'orders.failed': 2 });
     await warren.close();
     await running;
-    await channel.deleteQueue('jobs');
-    await restart(code, { connect }, { deadLetterExchange: '', deadLetterRoutingKey: 'jobs.failed' });
+    await channel.deleteQueue('orders');
+    await restart(code, { connect }, 'orders', { deadLetterExchange: '', deadLetterRoutingKey: 'orders.failed' });
   },
   'docs/reference/client.md, Web applications': async code => {
     const env = { WARREN_NODES: `127.0.0.1:${cluster.ports[0]!.grpc}` };
@@ -204,20 +209,20 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await expect.poll(() => log.mock.lastCall?.[0]).toBe('closed');
   },
   'docs/reference/client.md, Consume': async code => {
-    const jobs = await warren.queue('jobs');
-    await jobs.publishAll(Array.from({ length: 30 }, (_, i) => i));
-    await expect(runSample(code, { jobs, handle: fail })).rejects.toThrow(Unforeseen);
-    await hold({ jobs: 30 });
+    const orders = await warren.queue('orders');
+    await orders.publishAll(Array.from({ length: 30 }, (_, i) => i));
+    await expect(runSample(code, { orders, handle: fail })).rejects.toThrow(Unforeseen);
+    await hold({ orders: 30 });
     let done = 0;
     const handle = async (message: Message) => {
       message.ack();
       done++;
     };
-    const running = runSample(code, { jobs, handle });
-    await eventually('all jobs', () => done === 30);
+    const running = runSample(code, { orders, handle });
+    await eventually('all orders', () => done === 30);
     await warren.close();
     await running;
-    await hold({ jobs: 0 });
+    await hold({ orders: 0 });
   },
   'docs/reference/client.md, Declare': async code => {
     await runSample(code, { warren });
@@ -493,7 +498,7 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     const hasSaid = (frame: string) => said.some(text => text.startsWith(frame));
     await eventually('the message', () => hasSaid('>>> ACK') && hasSaid('<<< RECEIPT'));
     await clients[0]!.deactivate();
-    await hold({ jobs: 0 });
+    await hold({ greetings: 0 });
   },
 };
 

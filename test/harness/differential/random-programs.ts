@@ -30,7 +30,7 @@ import type { Table, Value } from './wire.ts';
  * avoid these rows of `docs/reference/rabbitmq-differences.md`:
  *
  * - "expired messages that are not at the head of the queue": short times are those of whole queues.
- * - "a priority queue exceeds its length limit", "priorities": only classic queues without a length limit get priorities.
+ * - "a priority queue exceeds its length limit": only classic queues without a length limit get priorities.
  * - "`x-consistent-hash`": such an exchange has one destination.
  * - "`x-stream-offset` with `last`, a timestamp or an age": readers start at `first`, `next` or a number.
  */
