@@ -3,7 +3,7 @@
  *
  *     {"$steps":{NAME:JSON,"$exact":{"steps":{NAME:EXACT},"progress":EXACT}},"$done":[NAME],"progress":JSON}
  *
- * - `$done` names the steps that are done, but have no JSON.
+ * - `$done` names the steps that are done, but have no JSON. The name of a `DROPPED_SCALAR` stands in a list of its own.
  * - `$exact` has the values that differ from their JSON. If there is no room for both, their JSON is left out.
  * - A step that has returned `undefined` is `null`, and stands before `$exact`.
  *
@@ -21,7 +21,10 @@ export const EXACT = '$exact';
 
 /** A step that is done, but whose result could not be saved. */
 export const DROPPED = Symbol('dropped');
-export type Steps = ReadonlyMap<string, SavedValue | typeof DROPPED>;
+/** The same for a result such as `false` or `'declined'`, which handlers test or compare. No stand-in could notice that. */
+export const DROPPED_SCALAR = Symbol('dropped scalar');
+export type Step = SavedValue | typeof DROPPED | typeof DROPPED_SCALAR;
+export type Steps = ReadonlyMap<string, Step>;
 
 export interface Notes {
   readonly progress: SavedValue;
@@ -54,7 +57,7 @@ function exactIn(flattened: unknown, json: string | undefined): SavedValue | und
 }
 
 export function notesIn(text: string | undefined): Notes {
-  const steps = new Map<string, SavedValue | typeof DROPPED>();
+  const steps = new Map<string, Step>();
   if (text === undefined) return { progress: { json: undefined }, steps };
   const stored: unknown = attempt(() => JSON.parse(text));
   if (!hasSteps(stored)) return { progress: progressAlone(text), steps };
@@ -65,7 +68,9 @@ export function notesIn(text: string | undefined): Notes {
     if (name === EXACT) mayBeUndefined = false;
     else steps.set(name, { json: value === null && mayBeUndefined ? undefined : jsonOf(value) });
   }
-  if (Array.isArray(stored[DONE])) for (const name of stored[DONE]) steps.set(String(name), DROPPED);
+  if (Array.isArray(stored[DONE])) {
+    for (const name of stored[DONE]) steps.set(String(name), Array.isArray(name) ? DROPPED_SCALAR : DROPPED);
+  }
   for (const [name, flattened] of Object.entries(exact.steps ?? {}))
     steps.set(name, exactIn(flattened, undefined) ?? DROPPED);
   const json = jsonOf(stored.progress);
@@ -75,14 +80,18 @@ export function notesIn(text: string | undefined): Notes {
 const field = (name: string, json: string): string => `${JSON.stringify(name)}:${json}`;
 
 function write({ progress, steps }: Notes, hasAllJson: boolean): string {
-  const [results, done, exactSteps, exactFields]: [string[], string[], string[], string[]] = [[], [], [], []];
+  const [results, done, exactSteps, exactFields]: [string[], unknown[], string[], string[]] = [[], [], [], []];
   let hasUndefined = false;
   for (const [name, step] of steps) {
-    const exact = step === DROPPED ? undefined : step.json === 'null' ? (step.exact ?? '[null]') : step.exact;
+    if (typeof step === 'symbol') {
+      done.push(step === DROPPED ? name : [name]);
+      continue;
+    }
+    const exact = step.json === 'null' ? (step.exact ?? '[null]') : step.exact;
     if (exact !== undefined) exactSteps.push(field(name, exact));
-    if (step === DROPPED || (exact !== undefined && !hasAllJson)) done.push(name);
+    if (exact !== undefined && !hasAllJson) done.push(name);
     else results.push(field(name, step.json ?? 'null'));
-    hasUndefined ||= step !== DROPPED && step.json === undefined;
+    hasUndefined ||= step.json === undefined;
   }
   if (exactSteps.length > 0) exactFields.push(field('steps', `{${exactSteps.join()}}`));
   if (progress.exact !== undefined) exactFields.push(field('progress', progress.exact));

@@ -3,7 +3,7 @@ import { NOTES_BYTES_MAX, PROGRESS_REFUSAL } from '../../message/note-limits.ts'
 import type { Warn } from '../values/checks.ts';
 import { invalid, lostMessage, messageOf, WarrenError } from '../values/errors.ts';
 import { PermanentError } from '../values/permanent-error.ts';
-import { DROPPED, EXACT, fits, notesIn, textOf } from './progress-text.ts';
+import { DROPPED, DROPPED_SCALAR, EXACT, fits, notesIn, type Step, textOf } from './progress-text.ts';
 import { type SavedValue, savedValueOf, valueIn } from './saved-value.ts';
 
 /** The header with the progress that an earlier attempt has saved. */
@@ -46,12 +46,19 @@ export class UnsavedProgress {
 /** Saves the text. `percent`: undefined keeps the last one. Returns false if the broker has no room for it. */
 type Store = (text: string, percent: number | undefined) => Promise<boolean>;
 
-type Step = SavedValue | typeof DROPPED;
+/** Handlers do not compare a longer string with a constant. */
+const SCALAR_LENGTH_MAX = 255;
+
+const isScalar = (value: unknown): boolean =>
+  typeof value === 'string' ? value.length <= SCALAR_LENGTH_MAX : Object(value) !== value;
+
+const droppedResult = (name: string): PermanentError =>
+  new PermanentError(`step '${name}' has succeeded in an earlier attempt, but its result was dropped`);
 
 /** Stands for the dropped result of a step. Many handlers never read a result, so only reading it fails the job. */
 function unreadable(name: string): unknown {
   const fail = (): never => {
-    throw new PermanentError(`step '${name}' has succeeded in an earlier attempt, but its result was dropped`);
+    throw droppedResult(name);
   };
   // `await` looks for `then`.
   const get = (_: object, key: PropertyKey): undefined => (key === 'then' ? undefined : fail());
@@ -103,7 +110,8 @@ export class Progress {
   async step(name: string, run: () => unknown): Promise<unknown> {
     if (name === EXACT) throw invalid(`no step can have the name '${name}'`);
     if (this.#steps.has(name)) return this.#resultOf(name);
-    if (!this.#fits(this.#progress, [name, DROPPED])) throw new PermanentError(`step '${name}' is not run: ${NO_ROOM}`);
+    if (!this.#fits(this.#progress, [name, DROPPED_SCALAR]))
+      throw new PermanentError(`step '${name}' is not run: ${NO_ROOM}`);
     let result: unknown;
     this.#running.push(name);
     try {
@@ -137,19 +145,22 @@ export class Progress {
       this.#steps.set(name, step);
     } catch (error) {
       this.#warn(`the result of step '${name}' is dropped, so a later attempt cannot read it: ${messageOf(error)}`);
-      this.#steps.set(name, DROPPED);
+      this.#steps.set(name, isScalar(result) ? DROPPED_SCALAR : DROPPED);
       this.#unsaved.set(name, result);
     }
   }
 
   #resultOf(name: string): unknown {
     const step = this.#steps.get(name)!;
-    return step === DROPPED ? (this.#unsaved.has(name) ? this.#unsaved.get(name) : unreadable(name)) : valueIn(step);
+    if (typeof step !== 'symbol') return valueIn(step);
+    if (this.#unsaved.has(name)) return this.#unsaved.get(name);
+    if (step === DROPPED_SCALAR) throw droppedResult(name);
+    return unreadable(name);
   }
 
   /** Whether there is room for this progress, one more step, and the names of the running steps. */
   #fits(progress: SavedValue, ...added: [string, Step][]): boolean {
-    const reserved = this.#running.map((name): [string, Step] => [name, DROPPED]);
+    const reserved = this.#running.map((name): [string, Step] => [name, DROPPED_SCALAR]);
     return fits(textOf({ progress, steps: new Map([...reserved, ...this.#steps, ...added]) }));
   }
 

@@ -137,3 +137,24 @@ it('goes on when the broker has no room, and saves the step with the next one', 
   await first.step('mail', () => 2);
   expect([await next().step('charge', () => 3), first.unsavedStep]).toEqual([1, undefined]);
 });
+
+it.each([false, 0, '', null, undefined, 'declined'])(
+  'gives a later attempt the result %j or an error, however little room was left',
+  async value => {
+    const outcomes = new Set<unknown>();
+    const failure = (error: unknown): unknown => (error instanceof PermanentError ? PermanentError : error);
+    for (let length = 4_000; length < 4_096; length++) {
+      const next = attempts();
+      const first = next();
+      await first.step('fetch', () => new Response());
+      await first.save('x'.repeat(length), undefined);
+      await first.step('check', () => value).catch(failure);
+      outcomes.add(
+        await next()
+          .step('check', () => value)
+          .catch(failure),
+      );
+    }
+    expect([outcomes.has(value), outcomes.has(PermanentError), outcomes.size]).toEqual([true, true, 2]);
+  },
+);
