@@ -4,13 +4,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
-	"net/http"
 	"os/signal"
 	"sync"
 	"syscall"
@@ -19,10 +17,10 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 )
 
-var nodes = []struct{ amqp, api string }{
-	{"amqp://shop:secret@10.0.0.1:5672/", "http://shop:secret@10.0.0.1:15672"},
-	{"amqp://shop:secret@10.0.0.2:5672/", "http://shop:secret@10.0.0.2:15672"},
-	{"amqp://shop:secret@10.0.0.3:5672/", "http://shop:secret@10.0.0.3:15672"},
+var nodes = []string{
+	"amqp://shop:secret@10.0.0.1:5672/",
+	"amqp://shop:secret@10.0.0.2:5672/",
+	"amqp://shop:secret@10.0.0.3:5672/",
 }
 
 const concurrency = 10
@@ -84,21 +82,44 @@ type answer struct {
 	}
 }
 
-func post(api string, deliveries []delivery) (got answer, err error) {
+// A frozen node closes no socket, so heartbeats must reveal it before the lease expires.
+func dial(node int) (*amqp.Connection, error) {
+	config := amqp.Config{Heartbeat: 5 * time.Second, Dial: amqp.DefaultDial(3 * time.Second)}
+	return amqp.DialConfig(nodes[node%len(nodes)], config)
+}
+
+// Sends one renewal, over a connection of its own.
+func request(node int, deliveries []delivery) (got answer, err error) {
 	body, err := json.Marshal(map[string][]delivery{"deliveries": deliveries})
 	if err != nil {
 		return got, err
 	}
-	client := http.Client{Timeout: 4 * time.Second}
-	response, err := client.Post(api+"/api/warren/leases/%2F", "application/json", bytes.NewReader(body))
+	connection, err := dial(node)
 	if err != nil {
 		return got, err
 	}
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		return got, errors.New(response.Status)
+	defer time.AfterFunc(4*time.Second, func() { connection.CloseDeadline(time.Now()) }).Stop()
+	defer connection.Close()
+	channel, err := connection.Channel()
+	if err != nil {
+		return got, err
 	}
-	err = json.NewDecoder(response.Body).Decode(&got)
+	replies, err := channel.Consume("amq.rabbitmq.reply-to", "", true, false, false, false, nil)
+	if err != nil {
+		return got, err
+	}
+	renewal := amqp.Publishing{ReplyTo: "amq.rabbitmq.reply-to", Body: body}
+	if err := channel.Publish("", "amq.lease", false, false, renewal); err != nil {
+		return got, err
+	}
+	reply, isOpen := <-replies
+	if !isOpen {
+		return got, errors.New("the node has not answered")
+	}
+	if fmt.Sprint(reply.Headers["status"]) != "200" {
+		return got, errors.New(string(reply.Body))
+	}
+	err = json.Unmarshal(reply.Body, &got)
 	return got, err
 }
 
@@ -106,7 +127,7 @@ func post(api string, deliveries []delivery) (got answer, err error) {
 func (l *lease) renew(node int) {
 	lost := time.Now()
 	for answered := lost; time.Since(answered) < 10*time.Minute; time.Sleep(time.Second) {
-		got, err := post(nodes[node%len(nodes)].api, l.deliveries())
+		got, err := request(node, l.deliveries())
 		if err != nil {
 			log.Print("the lease is not renewed: ", err)
 			node++
@@ -137,9 +158,7 @@ func run(channel *amqp.Channel, job amqp.Delivery, receipt string, held *lease) 
 
 // Takes jobs from one node, until the connection ends or the worker is stopped.
 func serve(stopped context.Context, node int, all *sync.WaitGroup) error {
-	// A frozen node closes no socket, so heartbeats must reveal it before the lease expires.
-	config := amqp.Config{Heartbeat: 5 * time.Second, Dial: amqp.DefaultDial(3 * time.Second)}
-	connection, err := amqp.DialConfig(nodes[node].amqp, config)
+	connection, err := dial(node)
 	if err != nil {
 		return err
 	}

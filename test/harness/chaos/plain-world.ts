@@ -1,7 +1,7 @@
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { type Criterion, progress } from '../load/acceptance.ts';
 import { CuttablePort } from '../nodes/cuttable-port.ts';
-import { ServerCluster } from '../nodes/warren-cluster.ts';
+import { PROGRAM, ServerCluster } from '../nodes/warren-cluster.ts';
 import { NODES } from './chaos-run.ts';
 import type { PlainWorld } from './faults.ts';
 
@@ -9,7 +9,7 @@ import type { PlainWorld } from './faults.ts';
 export async function inPlainWorld(
   seed: number,
   test: (world: PlainWorld) => Promise<Criterion[]>,
-  { hasHttp = false } = {},
+  { hasHttp = false, program = (_node: string): string => PROGRAM } = {},
 ): Promise<Criterion[]> {
   const links = new Map<string, CuttablePort>();
   for (const from of NODES) for (const to of NODES) links.set(`${from} ${to}`, await CuttablePort.open());
@@ -21,6 +21,7 @@ export async function inPlainWorld(
   };
   const cluster = await ServerCluster.start({
     configuration: ({ management }) => `  managementPort: ${hasHttp ? management : 'off'}`,
+    program,
     peerAddress: (name, port, caller) => links.get(`${caller} ${name}`)!.leadTo(port),
   });
   let hasPassed = false;

@@ -4,7 +4,6 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { goModule } from '../../clients/libraries.ts';
 import { samplesIn } from '../documents/samples.ts';
 import { PROGRAM, type WarrenCluster } from '../nodes/warren-cluster.ts';
@@ -38,10 +37,7 @@ function changed(sample: string, changes: Readonly<Record<string, string>>): str
 }
 
 const withNodes = (sample: string, nodes: Nodes): string =>
-  sample.replace(/shop:secret@10\.0\.0\.(\d):(\d+)/g, (_, number, port) => {
-    const { amqp, management } = nodes[number - 1]!;
-    return `guest:guest@127.0.0.1:${port === '5672' ? amqp : management}`;
-  });
+  sample.replace(/shop:secret@10\.0\.0\.(\d):5672/g, (_, number) => `guest:guest@127.0.0.1:${nodes[number - 1]!.amqp}`);
 
 const grpcAddresses = (nodes: Nodes): string[] => nodes.map(({ grpc }) => `127.0.0.1:${grpc}`);
 
@@ -122,27 +118,11 @@ export const springExample =
     return { words: ['java', ...java, 'shop.Shop', `--bank=${bank}`, ...settings] };
   };
 
-/** The manual's service with `jobs.work`. */
-export const nodeSample =
-  ({ cluster, bank, queue, slots }: WorkerOptions): WorkerProgram =>
+export const nodeWorker =
+  ({ bank, queue, slots }: WorkerOptions): WorkerProgram =>
   (nodes, name) => {
-    const service = changed(samplesIn('ts').get('docs/use/from-bullmq-and-celery.md, A service')!, {
-      'warren-client': pathToFileURL(join(PROGRAM, '../../dist/client/client.js')).href,
-      "'reports'": `'${queue}'`,
-      'concurrency: 2': `concurrency: ${slots}`,
-    });
-    const main = `import { pay } from '${pathToFileURL(join(import.meta.dirname, 'pay.ts'))}';
-import { start } from './service.ts';
-
-// The sample's nightly job is no payment.
-await start(${JSON.stringify(grpcAddresses(nodes))}, data => Array.isArray(data) && pay(${bank}, data[0][0], '${name}'));
-`;
-    const cwd = folderWith(cluster, name, {
-      'service.ts': service,
-      'main.mjs': main,
-      'package.json': '{"type":"module"}',
-    });
-    return { words: [process.execPath, 'main.mjs'], cwd };
+    const program = join(import.meta.dirname, 'payday-worker.ts');
+    return { words: [process.execPath, program, `${bank}`, name, `${slots}`, queue, ...grpcAddresses(nodes)] };
   };
 
 /** `warren work`, with a handler at `url`. */
