@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { below, type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 
@@ -105,6 +106,13 @@ function* installation(): Generator<Criterion> {
   yield passes('types without exports', `${tsc} --module commonjs --skipLibCheck typed.ts`);
   write('jobs.test.js', JEST_TEST);
   yield passes('Jest with its defaults', 'jest');
+  const fromGit = `npm install --no-audit --allow-git=root warren-client@git+${pathToFileURL(ROOT)}`;
+  const load = `node --print "typeof require('warren-client').connect"`;
+  yield passes(
+    'npm installs it from git',
+    `cd "$(mktemp -d -p .)" && npm init -y && ${fromGit} && ${load}`,
+    'function',
+  );
 }
 
 async function* failovers(cluster: ServerCluster): AsyncGenerator<Criterion> {

@@ -119,6 +119,8 @@ describe('the manifests', () => {
     const { version, license, engines, dependencies } = client;
     expect(warren).toMatchObject({ version, license, engines, dependencies });
     expect(client.exports['.']).toEqual(warren.exports['./client']);
+    // npm installs only the root of a git repository, so `warren-client@git+URL` is this package under the client's name.
+    expect(client.exports['.']).toEqual(warren.exports['.']);
   });
 
   it('of the client name each package that it loads', () => {
