@@ -141,6 +141,13 @@ it('stores the dead letter of a scheduled run while the next run waits', async (
   expect(await channel.checkQueue('nightly')).toMatchObject({ messageCount: 2 });
 });
 
+it('stores a published retry once, although it has the headers of a job with an id', async () => {
+  await (await warren.jobs('inherited')).publish('pay', { id: 'a' });
+  const { headers } = (await worker.take('inherited')).properties;
+  for (const id of ['a#retry-1', 'a#retry-1', 'a#retry-2', 'a']) await worker.publish('inherited', id, { headers });
+  expect(await channel.checkQueue('inherited')).toMatchObject({ messageCount: 2 });
+});
+
 it('lets only retries and next steps into a full queue', async () => {
   await warren.jobs('full', { maxMessages: 1, ...BY_ID });
   const task = (id: string, parent: string | null) =>

@@ -44,7 +44,8 @@ export function retryStageOf(properties: Uint8Array): JobStage | undefined {
 function idsAndStage(message: Omit<Arriving, 'exchange'>, plan: RoutePlan, given: JobStage | undefined): JobFields {
   const stage = plan.knowsRetries ? (given ?? retryStageOf(message.properties)) : undefined;
   const headers = message.isIdGenerated ? plan.idHeaders.filter(header => header !== MESSAGE_ID) : plan.idHeaders;
-  const ids = publishIdsOf(message, message.properties, headers) ?? (stage && []);
+  const retryId = stage && retryStageOf(message.properties) && messageIdOf(message.properties);
+  const ids = publishIdsOf(message, message.properties, headers, retryId) ?? (stage && []);
   return ids === undefined ? NONE : { ids, stage };
 }
 

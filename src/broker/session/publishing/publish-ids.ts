@@ -62,18 +62,23 @@ const idIn = (
 ): string | FieldValue | undefined =>
   (header === MESSAGE_ID && messageIdOf(properties)) || message.headers()?.get(header);
 
-/** The ids of a message in these headers. Undefined if it has none. */
+/**
+ * The ids of a message in these headers. Undefined if it has none. `retryId`: the message id of a published retry. It takes the place of
+ * each deduplication id, because a retry has the headers of the failed attempt, and would be dropped as its duplicate.
+ */
 export function publishIdsOf(
   message: Pick<Routable, 'headers'>,
   properties: Uint8Array,
   headers: readonly string[],
+  retryId?: string,
 ): PublishId[] | undefined {
   const ids: PublishId[] = [];
   let last: { readonly content: string | Uint8Array; readonly digest: Digest } | undefined;
   for (const header of headers) {
     const id = header === TRACKED_ID ? trackedIdOf(properties) : idIn(message, properties, header);
-    const content = typeof id === 'string' ? id : id && contentOf(id);
-    if (content === undefined) continue;
+    const given = typeof id === 'string' ? id : id && contentOf(id);
+    if (given === undefined) continue;
+    const content = header === TRACKED_ID ? given : (retryId ?? given);
     // A job is usually tracked and deduplicated by the same id.
     if (last?.content !== content) last = { content, digest: digestOf(content) };
     ids.push({ header, digest: last.digest });
