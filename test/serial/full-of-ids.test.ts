@@ -35,3 +35,12 @@ it('refuses new ids in a queue whose ids fill the budget, says what helps, and l
   await warren.jobs('full', { cacheTtlMs: 3_600_000 });
   await eventually('room for new ids', async () => (await refusal()) === undefined);
 });
+
+it('finish-upgrade names a node whose forecast for the ids is missing', async () => {
+  const cluster = await ServerCluster.start({ nodes: 3 });
+  onTestFinished(() => cluster.stop());
+  const finish = () => runHere(['cluster', 'finish-upgrade', '--address', `127.0.0.1:${cluster.nodes[0]!.grpc}`]);
+  expect(await finish()).toMatchObject({ code: 0, out: '' });
+  await cluster.stopNode('warren-2', 'SIGTERM');
+  expect((await finish()).out).toMatch(/^node warren-2 does not answer, so it is unknown whether the ids fit[^\n]*\n$/);
+});

@@ -88,8 +88,8 @@ export interface ClusterLists {
   suspendWorker(name: WorkerName, forMs: number): Promise<void>;
   /** Returns what queues use of their shared limits. Empty while no node gives permits. */
   sharedLimitUses(): Promise<readonly SharedLimitUse[]>;
-  /** Returns a forecast for each queue that remembers ids, the most urgent first. */
-  idForecasts(): Promise<readonly IdForecast[]>;
+  /** Returns a forecast for each queue that remembers ids, the most urgent first, and the names of the nodes that gave none. */
+  idForecasts(): Promise<{ readonly forecasts: readonly IdForecast[]; readonly silentNodes: readonly string[] }>;
   closeConnection(owner: ConnectionOwner, reason: string): Promise<'closed' | 'unknown' | 'unreachable'>;
 }
 

@@ -37,10 +37,14 @@ const changeMember = action(
 
 const finishUpgrade = action('administrator', async ({ management }: Call) => {
   const version = orRefuse(await management.work.finishUpgrade());
-  const forecasts = (await management.lists.idForecasts()).map(one =>
+  const { forecasts, silentNodes } = await management.lists.idForecasts();
+  const texts = forecasts.map(one =>
     [idForecastText(one), ...(one.shortage ? [idShortageAdvice(one.shortage)] : [])].join('; '),
   );
-  return ok({ version, id_forecasts: forecasts });
+  const gaps = silentNodes.map(
+    name => `node ${name} does not answer, so it is unknown whether the ids fit there: repeat the command`,
+  );
+  return ok({ version, id_forecasts: [...gaps, ...texts] });
 });
 
 const recoverShard = action(
