@@ -141,7 +141,12 @@ export type Shard = {
 type TroubledQueue = { readonly vhost: string; readonly queue: string; readonly reason: string };
 
 export type ClusterStatus = {
-  readonly cluster: { readonly id: string; readonly name: string };
+  readonly cluster: {
+    readonly id: string;
+    readonly name: string;
+    /** Only in a cluster that was made with `--as-copy`, whose `id` is that of the original: the id in its backups. */
+    readonly copyId?: string;
+  };
   readonly nodes: readonly {
     readonly name: string;
     readonly address: string;

@@ -202,6 +202,9 @@ it('names the queues that the directory of a node does not have, and recovers it
   cluster.startNode(PRIMARY);
   await cluster.serving(PRIMARY);
   expect((await warren(cluster, ['status'])).out).toMatch(/is a copy[\s\S]*paused shovels/);
+  const ofCopy = join(cluster.directory, 'backup-of-copy');
+  expect((await warren(cluster, ['backup', words[1]!])).error).toContain('is a backup of another cluster');
+  expect(await warren(cluster, ['backup', ofCopy])).toMatchObject({ code: 0 });
   for (const queue of queues) {
     const address = `127.0.0.1:${cluster.node(PRIMARY).grpc}`;
     const restored = await runHere(['restore', words[1]!, '--queue', queue, '--all-states', '--address', address]);
@@ -209,6 +212,9 @@ it('names the queues that the directory of a node does not have, and recovers it
       elsewhere.includes(queue) ? [2, true] : [0, false],
     );
   }
+  await cluster.stopNode(PRIMARY);
+  expect((await runHere(words)).error).toContain('is a backup of another cluster');
+  expect(await runHere(words.with(1, ofCopy))).toMatchObject({ code: 0 });
 });
 
 it('names the queues that can drop messages before a switchover, and those that it has waited for', async () => {

@@ -7,7 +7,8 @@ import type { StandbyRow } from './standby-row.ts';
 
 /** The state of the cluster, combined from the answers of all nodes. Numbers are safe integers. */
 export interface ClusterState {
-  readonly cluster: { readonly id: string; readonly name: string };
+  /** `copyId`: only in a copy of a cluster, whose `id` is that of the original. */
+  readonly cluster: { readonly id: string; readonly name: string; readonly copyId?: string | undefined };
   readonly nodes: readonly MemberState[];
   readonly shards: readonly ShardState[];
   readonly upgrade: {

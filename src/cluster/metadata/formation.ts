@@ -47,6 +47,10 @@ export interface Recovery {
 export const isCopy = (formation: Formation | undefined): boolean =>
   formation?.recoveries?.some(({ of }) => of === '') === true;
 
+/** The replicated id of a copy is that of the original. This one tells them apart; undefined if the cluster is no copy. */
+export const copyIdOf = (formation: Formation): string | undefined =>
+  isCopy(formation) ? formation.clusterId : undefined;
+
 /** The maximum number of voters of group 0: more would only make each change slower (R9). */
 const METADATA_VOTERS_MAX = 5;
 

@@ -6,6 +6,7 @@ import { BackupReader } from '../../admin/messages/stored-messages.ts';
 import type { AskLeader } from '../../broker/operators/leader-queries.ts';
 import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
+import { copyIdOf } from '../../cluster/metadata/formation.ts';
 import { inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
 import { emptyShard, openStoppedShard, type StoppedShard } from '../../cluster/recovery/stopped-shard.ts';
 import { inspectStandby } from '../../cluster/standby/promotion.ts';
@@ -86,8 +87,10 @@ export class StoppedCluster {
     this.stored = new BackupReader({ queries, gateway: metadata, clock });
   }
 
+  /** The id in backups. That of a copy is its own, so that its backup replaces none of the original. */
   get clusterId(): string {
-    return this.#survivor.metadata.clusterId ?? this.#survivor.formation.clusterId;
+    const { metadata, formation } = this.#survivor;
+    return copyIdOf(formation) ?? metadata.clusterId ?? formation.clusterId;
   }
 
   definitions(): Iterable<string> {

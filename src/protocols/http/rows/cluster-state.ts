@@ -7,7 +7,7 @@ export function clusterJson(state: ClusterState, maySeeQueues: boolean) {
   const { cluster, nodes, shards, upgrade, queueCount, messages, waiting, brokenLinks } = state;
   const { stuckQueues, droppingQueues } = state;
   return {
-    cluster: { id: cluster.id, name: cluster.name },
+    cluster: { id: cluster.id, name: cluster.name, copyId: cluster.copyId },
     nodes: nodes.map(({ name, id, pid, up, downSinceMs, address, diskAlarm, memoryAlarm, connections }) => ({
       name,
       id,
