@@ -1,13 +1,30 @@
 # Publishes a job and works on the queue of docs/use/connect.md; `work` is your function that does a job.
+import queue
 import signal
+import sys
+import time
 
 import pika
 
-nodes = [pika.URLParameters(f"amqp://shop:secret@{host}:5672") for host in ("10.0.0.1", "10.0.0.2", "10.0.0.3")]
-connection = pika.BlockingConnection(nodes)
-channel = connection.channel()
-channel.confirm_delivery()  # basic_publish now waits for the confirm
-channel.basic_publish("", "jobs", b"one", mandatory=True)
+
+def connect():
+    for host in ("10.0.0.1", "10.0.0.2", "10.0.0.3"):
+        try:
+            return pika.Connection(pika.URLParameters(f"amqp://shop:secret@{host}:5672"))
+        except (pika.exceptions.AMQPConnectionError, OSError) as error:
+            print(f"{host}: {error!r}", file=sys.stderr)
+    sys.exit("no node answers")
+
+
+connection = connect()
+
+answers = queue.SimpleQueue()
+publisher = connection.channel()
+publisher.confirm_delivery(lambda frame: answers.put(frame.method))
+publisher.add_on_return_callback(lambda _, method, *message: answers.put(method))  # comes before the confirm
+publisher.basic_publish("", "jobs", b"one", mandatory=True)
+if not isinstance(answers.get(timeout=30), pika.spec.Basic.Ack):
+    sys.exit("the broker refused the job")
 
 stopping = False
 
@@ -29,8 +46,11 @@ def on_job(channel, method, properties, body):
 
 
 signal.signal(signal.SIGTERM, stop)
+channel = connection.channel()
 channel.basic_qos(prefetch_count=10)
 channel.basic_consume("jobs", on_job)
 while not stopping:
-    connection.process_data_events(time_limit=1)
-connection.close()
+    if not channel.is_open:
+        sys.exit("the channel or its connection has ended")
+    time.sleep(0.1)
+connection.close(timeout=None)  # waits for the job that is running

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 import pika
@@ -122,13 +123,9 @@ def _():
         if len(sent) == 230:
             raise Unforeseen()
         if len(sent) == 280:
-            around["channel"].connection.add_callback_threadsafe(around["channel"].stop_consuming)
+            threading.Thread(target=around["channel"].close).start()
 
     around["send"] = send
-    try:
-        exec(sample, around)
-    except Unforeseen:
-        around["channel"].connection.close()
     exec(sample, around)
     check(sent[229:232] == [229, 200, 201] and sent[-1] == 249, f"{len(sent)} mails, {sent[228:233]}")
 

@@ -63,7 +63,7 @@ class Reader {
     await this.#sees('done slow');
 
     this.#begin(3);
-    await this.#type(/NackError|refused/, 1);
+    await this.#type(/refused/, 1);
     await this.#type(/^confirmed$/m);
     await this.#sees('done slow..........\nbegan safe\ndone safe');
 
@@ -75,11 +75,12 @@ class Reader {
 
     this.#begin(5);
     await this.#type(/^confirmed$/m);
-    const isDead = async () => /^jobs\.failed /m.test((await this.#run('npx warren messages failures')).output);
+    const isDead = async () =>
+      /^jobs\.failed /m.test((await this.#run('npx --no-install warren messages failures')).output);
     await this.#sees('began refund\n'.repeat(3));
     await eventually('the dead letter', isDead, WAIT);
     await this.#type(/^$/);
-    await this.#run('npx warren messages redrive jobs.failed');
+    await this.#run('npx --no-install warren messages redrive jobs.failed');
     await this.#sees(`done payment\n${'began refund\n'.repeat(4)}done refund`);
 
     this.#begin(6);
@@ -123,7 +124,10 @@ class Reader {
       PYTHONUNBUFFERED: '1',
       WARREN_ADDRESS: `127.0.0.1:${this.#cluster.nodes[0]!.grpc}`,
     };
-    const script = commands.replaceAll('npx warren', `"${process.execPath}" "${join(ROOT, 'bin/warren.js')}"`);
+    const script = commands.replaceAll(
+      'npx --no-install warren',
+      `"${process.execPath}" "${join(ROOT, 'bin/warren.js')}"`,
+    );
     const child = spawn('bash', ['-e', '-c', script], { cwd: this.#folder, env, stdio: ['ignore', 'pipe', 'pipe'] });
     own(child.pid!);
     const ended = once(child, 'close').then(() => {

@@ -54,7 +54,7 @@ export function warrenCommandsIn(code: string): readonly (readonly string[])[] {
   // What is quoted may go over several lines.
   const commands = code
     .replace(/ +(# |> ).*$/gm, '')
-    .matchAll(/^(?:\$ |npx )?warren ((?:'[^']*'|"[^"]*"|[^\n'"])*)$/gm);
+    .matchAll(/^(?:\$ |npx --no-install )?warren ((?:'[^']*'|"[^"]*"|[^\n'"])*)$/gm);
   return [...commands].map(([, command]) =>
     [...command!.matchAll(/'([^']*)'|"([^"]*)"|(\S+)/g)].map(words => words.slice(1).join('')),
   );
