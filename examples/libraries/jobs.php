@@ -9,6 +9,7 @@ $node = fn ($host) => ['host' => $host, 'port' => 5672, 'user' => 'shop', 'passw
 $connection = AMQPStreamConnection::create_connection(array_map($node, ['10.0.0.1', '10.0.0.2', '10.0.0.3']));
 $channel = $connection->channel();
 $channel->confirm_select();
+$channel->set_nack_handler(fn () => throw new Exception('the broker refused the job'));
 $channel->basic_publish(new AMQPMessage('one', ['delivery_mode' => 2]), '', 'jobs');
 $channel->wait_for_pending_acks(10);
 
