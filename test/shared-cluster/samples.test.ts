@@ -1,7 +1,9 @@
+import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { mock } from 'node:test';
 import { Client as StompClient, type StompConfig } from '@stomp/stompjs';
 import {
   type ChannelModel,
@@ -241,22 +243,30 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await expect.poll(() => run('queues', 'explain', 'mails')).toContain('pausesQueue');
     expect(await mails.counts()).toMatchObject({ waiting: 1, delayed: 1, running: 0 });
   },
-  'docs/use/connect.md, Node.js': async code => {
-    const amqp = {
-      connect: (url: string, options: object) => connectAmqp(url.replace('10.0.0.1', '127.0.0.1'), options),
-    };
-    await channel.assertQueue('failed');
-    const deadLetters = { deadLetterExchange: '', deadLetterRoutingKey: 'failed' };
-    await channel.assertQueue('jobs', { ...deadLetters, arguments: { 'x-delivery-limit': 0 } });
-    const stops: (() => Promise<void>)[] = [];
-    const process = { once: (_signal: string, stop: () => Promise<void>) => stops.push(stop) };
-    await runSample(code, { amqp, process, work: () => Promise.reject(new Unforeseen('no card')) });
-    await hold({ failed: 1 });
-    const deadLetter = await channel.get('failed', { noAck: true });
-    expect(deadLetter).toMatchObject({ properties: { headers: { 'x-failure-reason': 'no card' } } });
-    await stops[0]!();
-    await channel.deleteQueue('jobs');
-    await restart(code, { amqp });
+  'docs/use/connect.md, Serverless functions': async code => {
+    const env = { ...PASSWORD.env, WARREN_NODES: `127.0.0.1:${cluster.ports[0]!.grpc}` };
+    const rest = 'for (const id of [17, 17, 18]) await handler({ id }); await mails.stop();';
+    await runSample(code.replace('export ', '') + rest, { lazyJobs, process: { env } });
+    await hold({ mails: 2 });
+  },
+  'docs/use/connect.md, Serverless functions 2': async code => {
+    await run('users', 'add', 'function', 'secret', '--preset', 'publish', '--tags', 'management');
+    const atNode = code
+      .replace('10.0.0.1:15672', `127.0.0.1:${cluster.ports[0]!.management}`)
+      .replace('shop:', 'function:');
+    const publish = () => runSample(atNode, { password: 'secret', id: 'receipt-17', order: { id: 17 } });
+    await expect(publish()).rejects.toThrow('may not be stored');
+    const mails = await warren.jobs('mails');
+    await publish();
+    await publish();
+    await hold({ mails: 1 });
+    mails.work(order => order);
+    expect(await mails.job('receipt-17').result()).toEqual({ id: 17 });
+  },
+  'docs/use/test-broker.md, A handler without a broker': async code => {
+    const test = vi.fn((_name: string, body: (context: object) => Promise<void>) => body({ mock }));
+    await runSample(code, { assert, test });
+    await test.mock.results[0]!.value;
   },
   'docs/use/delays.md, Delayed exchanges': async code => {
     await channel.assertQueue('reminders');
