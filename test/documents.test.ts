@@ -82,6 +82,11 @@ it('no sample sets a delivery limit without a place for dead letters', () => {
   expect(limited.filter(code => !/preset\W+jobs|dead.?letter.?exchange/i.test(code))).toEqual([]);
 });
 
+it('no document lets npx download a package named warren', () => {
+  const unsafe = documents.filter(({ path }) => path !== 'CHANGELOG.md' && /npx warren\b/.test(read(path)));
+  expect(unsafe.map(({ path }) => path)).toEqual([]);
+});
+
 it('shows the samples for Spring as they are in their example', () => {
   const flat = (code: string): string => code.replace(/^ +/gm, '');
   const files = filesBelow('examples/spring/src').filter(path => /\.\w+$/.test(path));

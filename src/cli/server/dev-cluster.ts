@@ -258,8 +258,8 @@ function levelOf(line: string): number {
   }
 }
 
-/** How this user calls the program: in a checkout, it is not in PATH, but npx finds it. */
-const PROGRAM = process.env.npm_lifecycle_event === undefined ? 'warren' : 'npx warren';
+/** How this user calls the program: in a checkout, it is not in PATH, but npx finds it. Elsewhere, the option prevents a download. */
+const PROGRAM = process.env.npm_lifecycle_event === undefined ? 'warren' : 'npx --no-install warren';
 
 const logFile = ({ dir }: DevOptions, i: number): string => join(dir, `${nodeName(i)}.log`);
 
