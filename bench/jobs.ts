@@ -1,111 +1,123 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { randomUUID } from 'node:crypto';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { WORKER_PROGRAMS } from '../test/clients/worker-programs.ts';
 import { ServerCluster } from '../test/harness/nodes/warren-cluster.ts';
+import { type Driver, type Figures, JobClient, type Order } from './jobs/job-client.ts';
+import { bullMqFolder } from './peers/bullmq-folder.ts';
 import { startPostgresql } from './peers/postgresql-peer.ts';
-import { startRabbitMq } from './peers/rabbitmq-peer.ts';
 import { startRedis } from './peers/redis-peer.ts';
+import { median } from './peers/report.ts';
 
 /**
- * The calls of applications, warm and in turns: the job API and BullMQ, and Celery with Warren and with RabbitMQ and Redis.
+ * The calls of applications, with the job API and with BullMQ. All peers run all the time. Each habit first warms each of them up, and then
+ * runs at one after the other in each round. Prints the medians of the rounds.
  *
- *   npm run bench -- jobs [--peers one,bullmq,three,postgresql,celery,rabbitmq --habits 'call:1 call:100' --seconds 4 --rounds 2 --turns 1]
+ *   npm run bench -- jobs [--peers one,bullmq,three,postgresql --habits 'call:1 call:100' --seconds 2 --rounds 3 --warm-seconds 4]
  *
- * `one` and `three` are numbers of nodes. `one-before`, `three-before` and `celery-before` use the built checkout in `--before`.
+ * `one` and `three` are numbers of nodes. `one-before` and `three-before` use the built checkout in `--before`.
+ * With three nodes, the client is at the queue's leader in the first round, and at the next node in each further round.
  * `--habits 'parts:100000 singles:100000'` compares one large batch with as many single jobs, in time and in memory.
- * `--celery-habits 'delay and get,chord of 5'` measures only these calls of Celery.
  * `bullmq` uses Debian's Redis, which syncs each write; `postgresql` is BullMQ on Debian's PostgreSQL with two standbys.
- * `--python` must have Celery 5.7, and redis.
  */
 const HABITS =
   'add:1 add:100 work:1 work:100 call:1 void:1 slow:1 call:100 void:100 paced:500 status:1 status:100 busy:1000 batch:1000 waiting:5000';
 const { values } = parseArgs({
   options: {
-    peers: { type: 'string', default: 'one,bullmq,three,postgresql,celery,rabbitmq' },
+    peers: { type: 'string', default: 'one,bullmq,three,postgresql' },
     habits: { type: 'string', default: HABITS },
-    'celery-habits': { type: 'string', default: '' },
-    seconds: { type: 'string', default: '4' },
-    rounds: { type: 'string', default: '2' },
-    turns: { type: 'string', default: '1' },
+    seconds: { type: 'string', default: '2' },
+    rounds: { type: 'string', default: '3' },
+    'warm-seconds': { type: 'string', default: '4' },
     before: { type: 'string', default: '.' },
-    python: { type: 'string', default: 'python3' },
   },
 });
 const ROOT = join(import.meta.dirname, '..');
-
-async function run(program: string, file: string, words: readonly string[], more: object = {}): Promise<void> {
-  const env = { ...process.env, HABITS: values.habits, SECS: values.seconds, ROUNDS: values.rounds, ...more };
-  const [code] = await once(
-    spawn(program, [join(ROOT, 'bench/jobs', file), ...words], { env, stdio: 'inherit' }),
-    'close',
-  );
-  if (code !== 0) throw new Error(`${file} has ended with ${code}`);
-}
-
-async function using<Server extends { stop(): unknown }>(
-  starting: Promise<Server>,
-  use: (server: Server) => Promise<void>,
-): Promise<void> {
-  const server = await starting;
-  await use(server).finally(() => server.stop());
-}
-
-const redis = () => startRedis('--appendonly', 'yes', '--appendfsync', 'always');
-const warren = (nodes: number, checkout = ROOT) =>
-  ServerCluster.start({
-    nodes,
-    program: () => join(checkout, 'bin/warren.js'),
-    configuration: ({ management }) => `  managementPort: ${management}`,
-  });
-const jobApi = (count: number, checkout = ROOT): Promise<void> =>
-  using(warren(count, checkout), ({ nodes }) =>
-    run(process.execPath, 'job-habits.mjs', [
-      checkout,
-      'warren',
-      `127.0.0.1:${nodes[0]!.grpc}`,
-      nodes.map(({ pid }) => pid).join(),
-    ]),
-  );
-function bullMq(driver: string, address: string, pids: readonly number[]): Promise<void> {
-  // The command installs BullMQ, and ends with its folder.
-  const folder = WORKER_PROGRAMS.find(({ name }) => name === 'BullMQ')!
-    .command(join(ROOT, 'node_modules/.cache'))
-    .at(-1)!;
-  return run(process.execPath, 'job-habits.mjs', [folder, driver, address, pids.join()]);
-}
-const celery = (env: object, checkout = ROOT): Promise<void> =>
-  run(values.python, 'celery_habits.py', [], {
-    PYTHONPATH: join(checkout, 'integrations/celery/src'),
-    HABITS: values['celery-habits'],
-    PYTHONDONTWRITEBYTECODE: '1',
-    ...env,
-  });
-const celeryWithWarren = (checkout = ROOT): Promise<void> =>
-  using(warren(3, checkout), cluster => celery({ BROKER: cluster.url('warren-0') }, checkout));
-
-const PEERS: Readonly<Record<string, () => Promise<void>>> = {
-  one: () => jobApi(1),
-  three: () => jobApi(3),
-  'one-before': () => jobApi(1, resolve(values.before)),
-  'three-before': () => jobApi(3, resolve(values.before)),
-  bullmq: () => using(redis(), ({ url, pid }) => bullMq('bullmq', new URL(url).host, [pid])),
-  postgresql: () => using(startPostgresql(), ({ address, pids }) => bullMq('postgresql', address, pids)),
-  celery: () => celeryWithWarren(),
-  'celery-before': () => celeryWithWarren(resolve(values.before)),
-  rabbitmq: () =>
-    using(redis(), results => using(startRabbitMq(), ({ url }) => celery({ BROKER: url, RESULTS: results.url }))),
+/** The peers of the habits that not all have. */
+const OWN_PEERS: Readonly<Record<string, readonly string[]>> = {
+  batch: ['one', 'three', 'bullmq'],
+  parts: ['one', 'three'],
+  singles: ['one', 'three'],
 };
 
-const peers = values.peers.split(',');
-if (!peers.every(peer => peer in PEERS)) throw new Error(`the peers are ${Object.keys(PEERS).join(', ')}`);
-console.log(
-  `Node.js ${process.version}. Each line: habit and concurrency, rate, CPU of client + servers for each job, latency.`,
-);
-for (let turn = 0; turn < Number(values.turns); turn++) {
-  for (const peer of peers) {
-    console.log(`\n${peer}`);
-    await PEERS[peer]!();
-  }
+interface Peer {
+  run(order: Omit<Order, 'address'>, round: number): Promise<Figures>;
+}
+
+await using running = new AsyncDisposableStack();
+const kept = <Thing extends { stop(): unknown }>(thing: Thing): Thing =>
+  running.adopt(thing, async () => void (await thing.stop()));
+
+async function warren(count: number, checkout = ROOT): Promise<Peer> {
+  const cluster = kept(await ServerCluster.start({ nodes: count, program: () => join(checkout, 'bin/warren.js') }));
+  const pids = cluster.nodes.map(({ pid }) => pid);
+  const client = kept(await JobClient.start(checkout, 'warren', pids));
+  const addressOf = (node: number): string => `127.0.0.1:${cluster.nodes[node % count]!.grpc}`;
+  return {
+    async run(order, round) {
+      await client.run({ ...order, address: addressOf(0), onlyDeclares: true });
+      const leader = cluster.nodes.indexOf(cluster.node(await cluster.leaderOf(order.queue)));
+      return client.run({ ...order, address: addressOf(leader + round) });
+    },
+  };
+}
+
+async function bullMq(driver: Driver, address: string, pids: readonly number[]): Promise<Peer> {
+  const client = kept(await JobClient.start(bullMqFolder(), driver, pids));
+  return { run: order => client.run({ ...order, address }) };
+}
+
+const PEERS: Readonly<Record<string, () => Promise<Peer>>> = {
+  one: () => warren(1),
+  three: () => warren(3),
+  'one-before': () => warren(1, resolve(values.before)),
+  'three-before': () => warren(3, resolve(values.before)),
+  async bullmq() {
+    const { url, pid } = kept(await startRedis('--appendonly', 'yes', '--appendfsync', 'always'));
+    return bullMq('bullmq', new URL(url).host, [pid]);
+  },
+  async postgresql() {
+    const { address, pids } = kept(await startPostgresql());
+    return bullMq('postgresql', address, pids);
+  },
+};
+
+/** `first`: the rounds of the first peer. */
+function cellOf(rounds: readonly Figures[], first: readonly Figures[]): string {
+  if (rounds.length === 0) return '';
+  const of = (key: keyof Figures, digits = 0): string => median(rounds.map(round => round[key]!)).toFixed(digits);
+  const ratios = first.map((round, i) => round.perSecond / rounds[i]!.perSecond);
+  const waits = rounds.reduce((sum, { repeatedWaits }) => sum + repeatedWaits, 0);
+  return [
+    `${of('perSecond')}/s`,
+    rounds[0]!.medianMs !== undefined && `${of('medianMs', 2)} ms`,
+    `${of('clientUs')} + ${of('serverUs')} us`,
+    rounds[0]!.heapMiB !== undefined && `heap +${of('heapMiB', 1)} MiB`,
+    waits > 0 && `${waits} waits began again`,
+    rounds !== first &&
+      ratios.length > 0 &&
+      `ratio ${median(ratios).toFixed(2)} (${ratios.map(ratio => ratio.toFixed(2)).join(', ')})`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}
+
+const names = values.peers.split(',');
+if (!names.every(name => name in PEERS)) throw new Error(`the peers are ${Object.keys(PEERS).join(', ')}`);
+const peers = await Array.fromAsync(names, async name => ({ name, peer: await PEERS[name]!() }));
+console.log(`Node.js ${process.version}. A cell has the rate, the median latency, and the CPU time of client + servers per job.
+A ratio is the rate of the first peer to that of the column: the median, and each round.
+
+| habit | ${names.join(' | ')} |
+| --- |${' --- |'.repeat(names.length)}`);
+for (const word of values.habits.split(' ')) {
+  const [habit, lanes] = word.split(':') as [string, string];
+  const sides = peers.map(side => ({ ...side, rounds: [] as Figures[] }));
+  const able = sides.filter(({ name }) => OWN_PEERS[habit]?.includes(name) ?? true);
+  const run = (peer: Peer, seconds: string, round: number): Promise<Figures> =>
+    peer.run({ queue: `habit-${randomUUID()}`, habit, lanes: Number(lanes), seconds: Number(seconds) }, round);
+  // A client that is not at the leader's node also runs the code between nodes.
+  if (values['warm-seconds'] !== '0') for (const { peer } of able) await run(peer, values['warm-seconds'], 1);
+  for (let round = 0; round < Number(values.rounds); round++)
+    for (const { peer, rounds } of able) rounds.push(await run(peer, values.seconds, round));
+  console.log(`| ${word} | ${sides.map(({ rounds }) => cellOf(rounds, sides[0]!.rounds)).join(' | ')} |`);
 }

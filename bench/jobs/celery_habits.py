@@ -1,6 +1,6 @@
 """The calls of a Celery application, with confirms, late acknowledgements and results. The second of two rounds is printed.
 
-`bench/jobs.ts` starts this program. BROKER is the address of the broker. RESULTS is that of Redis; without it, Warren has the results.
+`bench/celery.ts` starts this program. BROKER is the address of the broker. RESULTS is that of Redis; without it, Warren has the results.
 """
 
 import os

@@ -1,5 +1,6 @@
-// The calls of a Node.js service for its jobs, each with 200 bytes, an id, a state and a result. The last of ROUNDS is printed, so all code is warm.
-// `bench/jobs.ts` starts this program. Its arguments: the folder of the client, a driver, HOST:PORT, and the pids of the servers.
+// The calls of a Node.js service for its jobs, each with 200 bytes, an id, a state and a result.
+// `bench/jobs/job-client.ts` starts this program, and sends it one habit after the other. Its arguments: the folder of the client, a driver,
+// and the pids of the servers.
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
@@ -10,8 +11,9 @@ import { runInNewContext } from 'node:vm';
 setFlagsFromString('--expose-gc');
 const gc = runInNewContext('gc');
 
-const [from, kind, address, pids] = process.argv.slice(2);
-const { ROUNDS, SECS, HABITS } = process.env;
+const [from, kind, pids] = process.argv.slice(2);
+/** The time of the current habit. */
+let seconds;
 const data = { order: 4711, text: 'x'.repeat(200) };
 const FINAL = 'final';
 function* copies(count) {
@@ -45,8 +47,9 @@ let repeatedWaits = 0;
 
 const DRIVERS = {
   async warren() {
-    const warren = await (await import(`${from}/dist/client/client.js`)).connect(address);
-    return async (name, habit) => {
+    const { connect } = await import(`${from}/dist/client/client.js`);
+    return async ({ address, queue: name, habit }) => {
+      const warren = await connect(address);
       const hasBatches = ['batch', 'parts'].includes(habit);
       const jobs = await warren.jobs(name, { attempts: 5, ...(hasBatches && { batches: true }) });
       const parents = hasBatches ? await warren.jobs(`${name}-parents`) : undefined;
@@ -61,27 +64,34 @@ const DRIVERS = {
         work: (run, concurrency) => jobs.work(run, { concurrency }),
         async remove() {
           await parent?.stop();
-          await Promise.all([jobs.queue.delete(), parents?.queue.delete()]);
+          await Promise.all([jobs, parents].flatMap(one => [one?.queue.delete(), one?.failed.delete()]));
+          await warren.close();
         },
+        close: () => warren.close(),
       };
     };
   },
   async postgresql() {
     const require = createRequire(`${from}/`);
     const { createPostgresBackend, runMigrations, withBackend } = require('bullmq');
-    const connectionString = `postgres://postgres@${address}/postgres`;
-    const admin = new (require('pg').Client)(connectionString);
-    await admin.connect();
-    await runMigrations(admin);
+    const urlOf = ({ address }) => `postgres://postgres@${address}/postgres`;
     // As BullMQ's guide says, each pool has room for the calls at a time, within the server's limit.
-    const poolOf = lanes => ({ connectionString, max: Math.min(Math.max(10, lanes), 50) });
+    const poolOf = order => ({ connectionString: urlOf(order), max: Math.min(Math.max(10, order.lanes), 50) });
     const open = await DRIVERS.bullmq(withBackend(createPostgresBackend), poolOf, 1_000);
-    return async (...queue) => admin.query('VACUUM ANALYZE').then(() => open(...queue));
+    return async order => {
+      const admin = new (require('pg').Client)(urlOf(order));
+      await admin.connect();
+      await runMigrations(admin);
+      await admin.query('VACUUM ANALYZE');
+      await admin.end();
+      return open(order);
+    };
   },
   async bullmq({ FlowProducer, Queue, QueueEvents, Worker } = createRequire(`${from}/`)('bullmq'), poolOf, waitMs) {
-    const [host, port] = address.split(':');
-    return async (name, habit, lanes) => {
-      const connection = poolOf?.(lanes) ?? { host, port: Number(port), maxRetriesPerRequest: null };
+    return async order => {
+      const { address, queue: name, habit } = order;
+      const [host, port] = address.split(':');
+      const connection = poolOf?.(order) ?? { host, port: Number(port), maxRetriesPerRequest: null };
       const queue = new Queue(name, { connection, defaultJobOptions: { attempts: 5, removeOnComplete: 100_000 } });
       queue.setMaxListeners(0);
       const events = ['call', 'slow', 'void', 'waiting'].includes(habit)
@@ -111,7 +121,7 @@ const DRIVERS = {
 const inLanes = (lanes, run) => Promise.all(Array.from({ length: lanes }, run));
 async function repeat(lanes, step) {
   const times = [];
-  const end = performance.now() + SECS * 1000;
+  const end = performance.now() + seconds * 1000;
   await inLanes(lanes, async () => {
     for (let at = performance.now(); at < end; at = performance.now()) {
       await step();
@@ -119,21 +129,18 @@ async function repeat(lanes, step) {
     }
   });
   times.sort((one, other) => one - other);
-  return {
-    count: times.length,
-    more: ` p50 ${times[times.length >> 1].toFixed(1)} p99 ${times[Math.floor(times.length * 0.99)].toFixed(1)} ms`,
-  };
+  return { count: times.length, medianMs: times[times.length >> 1] };
 }
 async function measured(run) {
   const [server, client, at] = [serverUs(), process.cpuUsage(), performance.now()];
-  const { count, more = '' } = await run();
+  const { count, medianMs } = await run();
+  const perSecond = (count * 1000) / (performance.now() - at);
   const { user, system } = process.cpuUsage(client);
-  const each = us => Math.round(us / count);
-  return `${Math.round((count * 1000) / (performance.now() - at))}/s cpu ${each(user + system)} + ${each(serverUs() - server)} us${more}`;
+  return { perSecond, medianMs, clientUs: (user + system) / count, serverUs: (serverUs() - server) / count };
 }
 async function addAtRate(jobs, rate) {
   const added = [];
-  for (const began = performance.now(); added.length < SECS * rate; await sleep(1))
+  for (const began = performance.now(); added.length < seconds * rate; await sleep(1))
     while (added.length < ((performance.now() - began) * rate) / 1000) added.push(jobs.add());
   return { count: (await Promise.all(added)).length };
 }
@@ -151,12 +158,12 @@ async function bulk(jobs, count, add, isLast) {
   const sampling = setInterval(() => {
     most = Math.max(most, live());
   }, 1000);
-  const line = await measured(async () => {
+  const figures = await measured(async () => {
     await Promise.all([add(count), ended]);
     return { count };
   });
   clearInterval(sampling);
-  return worker.stop().then(() => `${line} heap +${((most - before) / 2 ** 20).toFixed(1)} MiB`);
+  return worker.stop().then(() => ({ ...figures, heapMiB: (most - before) / 2 ** 20 }));
 }
 const RUNS = {
   /** One batch after the other, each with this many parts, until its final job has read all results. The rate is that of the parts. */
@@ -166,7 +173,7 @@ const RUNS = {
       async (_, job) => (job.name === FINAL ? final.resolve(await jobs.results(job)) : { order: data.order }),
       100,
     );
-    const line = await measured(async () => {
+    const figures = await measured(async () => {
       const batches = await repeat(1, async () => {
         final = Promise.withResolvers();
         await jobs.addBatch(count);
@@ -174,19 +181,19 @@ const RUNS = {
       });
       return { ...batches, count: batches.count * count };
     });
-    return worker.stop().then(() => line);
+    return worker.stop().then(() => figures);
   },
   /** Only Warren: one batch with this many parts, and as many single jobs. The heap is that of the parent and the worker together. */
   parts: (jobs, count) => bulk(jobs, count, jobs.addBatch, job => job.name === FINAL),
   singles: (jobs, count) => bulk(jobs, count, jobs.addAll, (_, done) => done === count),
   add: (jobs, lanes) => measured(() => repeat(lanes, jobs.add)),
   async work(jobs, lanes) {
-    const count = SECS * (lanes === 1 ? 1000 : 5000);
+    const count = seconds * (lanes === 1 ? 1000 : 5000);
     let [left, done, worker] = [count, 0];
     await inLanes(100, async () => {
       while (left-- > 0) await jobs.add();
     });
-    const line = await measured(
+    const figures = await measured(
       () =>
         new Promise(end => {
           worker = jobs.work(({ order }) => {
@@ -195,21 +202,21 @@ const RUNS = {
           }, lanes);
         }),
     );
-    return worker.stop().then(() => line);
+    return worker.stop().then(() => figures);
   },
   /** A call whose job takes 25 ms. */
   slow: (jobs, lanes) => RUNS.call(jobs, lanes, data => sleep(25, data)),
   /** Calls whose jobs have no result. The worker has room for more, so its acknowledgements are not urgent. */
   async void(jobs, lanes) {
     const worker = jobs.work(() => {}, Math.max(10, lanes));
-    const line = await measured(() => repeat(lanes, async () => jobs.result(await jobs.add())));
-    return worker.stop().then(() => line);
+    const figures = await measured(() => repeat(lanes, async () => jobs.result(await jobs.add())));
+    return worker.stop().then(() => figures);
   },
   /** Jobs without a result at this rate per second. No call waits for them. */
   async paced(jobs, rate) {
     const worker = jobs.work(() => {}, 10);
-    const line = await measured(() => addAtRate(jobs, rate));
-    return worker.stop().then(() => line);
+    const figures = await measured(() => addAtRate(jobs, rate));
+    return worker.stop().then(() => figures);
   },
   /** Single calls, while the program also waits for this many jobs that are due in an hour. */
   async waiting(jobs, count) {
@@ -219,12 +226,12 @@ const RUNS = {
   },
   async call(jobs, lanes, run = ({ order }) => ({ order })) {
     const worker = jobs.work(run, lanes);
-    const line = await measured(() =>
+    const figures = await measured(() =>
       repeat(lanes, async () => {
         if ((await jobs.result(await jobs.add())).order !== data.order) throw new Error('a wrong result');
       }),
     );
-    return worker.stop().then(() => line);
+    return worker.stop().then(() => figures);
   },
   async status(jobs, lanes) {
     const added = await inLanes(100, jobs.add);
@@ -233,26 +240,20 @@ const RUNS = {
   },
   /** Single reads of states, while the program publishes jobs to the same queue at this rate per second. */
   async busy(jobs, rate) {
-    const [line] = await Promise.all([RUNS.status(jobs, 1), addAtRate(jobs, rate)]);
-    return line;
+    const [figures] = await Promise.all([RUNS.status(jobs, 1), addAtRate(jobs, rate)]);
+    return figures;
   },
 };
 
-/** The drivers of the habits that not all have. */
-const OWN_DRIVERS = { batch: ['warren', 'bullmq'], parts: ['warren'], singles: ['warren'] };
-
 const open = await DRIVERS[kind]();
-for (let round = 1; round <= ROUNDS; round++) {
-  for (const [habit, lanes] of HABITS.split(' ').map(word => word.split(':'))) {
-    // The waits of this habit outlast it, and would disturb the next round.
-    if (habit === 'waiting' && round < ROUNDS) continue;
-    if (!(OWN_DRIVERS[habit] ?? [kind]).includes(kind)) continue;
-    const jobs = await open(`habit-${randomUUID()}`, habit, Number(lanes));
-    repeatedWaits = 0;
-    const line = await RUNS[habit](jobs, Number(lanes));
-    if (round === Number(ROUNDS))
-      console.log(`${habit}:${lanes} ${line}${repeatedWaits > 0 ? `; ${repeatedWaits} waits began again` : ''}`);
-    await jobs.remove();
-  }
-}
-process.exit(0);
+process.on('message', async order => {
+  const jobs = await open(order);
+  if (order.onlyDeclares) return jobs.close().then(() => process.send({}));
+  seconds = order.seconds;
+  repeatedWaits = 0;
+  const figures = await RUNS[order.habit](jobs, order.lanes);
+  await jobs.remove();
+  process.send({ ...figures, repeatedWaits });
+});
+process.on('disconnect', () => process.exit(0));
+process.send({});

@@ -18,7 +18,7 @@ export interface Row {
   readonly rounds: readonly Measured[];
 }
 
-const median = (values: readonly number[]): number => [...values].sort((a, b) => a - b)[values.length >> 1]!;
+export const median = (values: readonly number[]): number => [...values].sort((a, b) => a - b)[values.length >> 1]!;
 const medianOf = ({ rounds }: Row, key: keyof Measured): number => median(rounds.map(round => round[key]));
 const count = (value: number): string => Math.round(value).toLocaleString('en');
 const ms = (value: number): string => (value < 10 ? value.toFixed(1) : count(value));

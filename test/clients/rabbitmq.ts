@@ -45,13 +45,13 @@ export class RabbitMq {
     this.management = `http://127.0.0.1:${ports.management}`;
   }
 
-  /** `number`: of several that run at the same time. */
-  static async start(plugins: readonly string[] = [], number = 0): Promise<RabbitMq> {
+  /** `number`: of several that run at the same time. `more`: lines for `rabbitmq.conf`. */
+  static async start(plugins: readonly string[] = [], number = 0, more: readonly string[] = []): Promise<RabbitMq> {
     const ports = shifted(PORTS, number * PORTS_STEP);
     const directory = mkdtempSync(join(tmpdir(), 'rabbitmq-'));
     mkdirSync(join(directory, 'mnesia'));
     writeFileSync(join(directory, 'enabled_plugins'), `[${plugins}].`);
-    const settings = ['loopback_users = none', 'log.console = false'];
+    const settings = ['loopback_users = none', 'log.console = false', ...more];
     if (plugins.includes('rabbitmq_mqtt')) settings.push(`mqtt.listeners.tcp.1 = 127.0.0.1:${ports.mqtt}`);
     if (plugins.includes('rabbitmq_management')) settings.push(...managementAt(ports.management));
     writeFileSync(join(directory, `${FIRST}.conf`), `${settings.join('\n')}\n`);
