@@ -1,13 +1,16 @@
-import { readFileSync } from 'node:fs';
-import { parseArgs } from 'node:util';
+import { execFile } from 'node:child_process';
+import { mkdtempDisposableSync, readFileSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs, promisify } from 'node:util';
 import { targetOf } from '../src/cli/perf/target.ts';
-import { ServerCluster } from '../test/harness/nodes/warren-cluster.ts';
+import { PROGRAM, ServerCluster } from '../test/harness/nodes/warren-cluster.ts';
 import { processorSeconds } from '../test/harness/process/process-resources.ts';
 import { nowMs } from '../test/harness/waiting.ts';
 
 /**
  * Fills a cluster with messages, kills one node and then all of them, and measures how long they take until they serve clients again.
- * Prints the lines that the first node logged meanwhile, with their times.
+ * Prints the lines that the first node logged meanwhile, with their times. Then times a backup, and its restore into a new cluster.
  *
  *   npm run bench -- starts [--messages 1000000 --bytes 200 --queues 10 --profile FOLDER]
  */
@@ -71,6 +74,15 @@ async function restart(cluster: ServerCluster, names: readonly string[]): Promis
   }
 }
 
+async function timeCommand({ nodes }: ServerCluster, command: string, file: string): Promise<void> {
+  const startMs = nowMs();
+  await promisify(execFile)(process.execPath, [PROGRAM, command, file, '--address', `127.0.0.1:${nodes[0]!.grpc}`]);
+  const mebibytes = Math.round(statSync(file).size / 2 ** 20);
+  console.log(`${command} of ${mebibytes} MiB: ${((nowMs() - startMs) / 1_000).toFixed(1)} s`);
+}
+
+using folder = mkdtempDisposableSync(join(tmpdir(), 'warren-backup-'));
+const backup = join(folder.path, 'cluster.backup');
 const nodeArguments = values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`];
 const cluster = await ServerCluster.start({ readyTimeoutMs: READY_MS, nodeArguments });
 try {
@@ -78,6 +90,13 @@ try {
   const names = cluster.nodes.map(({ name }) => name);
   await restart(cluster, names.slice(0, 1));
   await restart(cluster, names);
+  await timeCommand(cluster, 'backup', backup);
 } finally {
   await cluster.stop();
+}
+const empty = await ServerCluster.start();
+try {
+  await timeCommand(empty, 'restore', backup);
+} finally {
+  await empty.stop();
 }
