@@ -86,6 +86,13 @@ const START_NODE = 'start it again, or look in its log for the reason why it doe
 const START_POD =
   'look at its pod and its log; if its machine is dead, Kubernetes does not replace the pod by itself: see docs/operate/kubernetes.md#a-dead-machine';
 
+function riskOf(down: number, all: number): string {
+  if (down * 2 >= all) return 'queues are unavailable until a majority of the nodes runs';
+  return (down + 1) * 2 >= all
+    ? 'if another node fails, queues become unavailable'
+    : 'the cluster continues without it';
+}
+
 function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generator<Problem> {
   const down = nodes.filter(({ up }) => !up);
   const arePods = nodes.some(({ facts }) => facts?.isPod);
@@ -93,9 +100,7 @@ function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generat
     const { name, up, diskAlarm, memoryAlarm, facts } = node;
     const about = { kind: 'node', name } as const;
     if (!up && !lostMajority?.includes(name)) {
-      const isLast = (down.length + 1) * 2 > nodes.length;
-      const risk = isLast ? 'if another node fails, queues become unavailable' : 'the cluster continues without it';
-      const next = `${arePods ? START_POD : START_NODE}; ${risk}`;
+      const next = `${arePods ? START_POD : START_NODE}; ${riskOf(down.length, nodes.length)}`;
       yield { level: 'error', text: `node ${name} does not answer`, next, about };
     }
     if (facts?.stop !== undefined) yield* ofStop(name, facts.stop);

@@ -61,6 +61,18 @@ it('advises to start nodes for a shard without a leader only if one does not ans
   expect(nextOf(false)).toContain('start the nodes that hold it; a majority of them is needed');
 });
 
+it.each([
+  [1, 5, 'the cluster continues without it'],
+  [1, 3, 'if another node fails, queues become unavailable'],
+  [1, 4, 'if another node fails, queues become unavailable'],
+  [2, 3, 'queues are unavailable until a majority of the nodes runs'],
+  [1, 2, 'queues are unavailable until a majority of the nodes runs'],
+])('says what it means that %d of %d nodes are down', (down, length, risk) => {
+  const nodes = Array.from({ length }, (_, i) => ({ name: `n${i}`, zone: '', up: i >= down }));
+  const problems = problemsOf({ ...WELL, nodes } as unknown as ClusterState, []);
+  expect(problems.map(({ next }) => next?.split('; ').at(-1))).toEqual(Array(down).fill(risk));
+});
+
 it('names the empty disks of a lost majority, and does not advise to start nodes that run', () => {
   const nodes = ['n1', 'n2', 'n3'].map(name => ({ name, zone: '', up: name === 'n1' }));
   const state = { ...WELL, nodes, shards: [{ id: 3 }], lostMajority: ['n2', 'n3'] } as unknown as ClusterState;
