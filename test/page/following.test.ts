@@ -180,6 +180,37 @@ describe('a row', () => {
   });
 });
 
+describe('a failed job is not called deleted', () => {
+  const isCalledDeleted = (page: Page) => page.getByText('This job is deleted').isVisible();
+
+  it('if its dead-letter queue could not be searched', async () => {
+    await failing('levies', [402]);
+    const page = await test.open();
+    await page.route('**/api/warren/find/*', route =>
+      route.fulfill({ json: { messages: [], looked: 0, silent_queues: 1 } }),
+    );
+    await go(page, '/search/%2F/levies-0');
+    await page.getByText('1 queue could not be searched').waitFor();
+    await page.getByRole('button', { name: 'Cancel job…' }).waitFor();
+    expect(await isCalledDeleted(page)).toBe(false);
+  });
+
+  it('if the user may not read its dead-letter queue', async () => {
+    await failing('duties', [402]);
+    await test.http.ask('PUT', '/api/users/clerk', { password: 'clerk', tags: 'management' });
+    await test.http.ask('PUT', '/api/permissions/%2F/clerk', { configure: '', write: '', read: '^duties$' });
+    const page = await test.open('/', test.address(), 'clerk');
+    const answers = ['find', 'work-queues/%2F/duties'].map(path =>
+      page.waitForResponse(one => one.url().includes(`/api/warren/${path}`)),
+    );
+    await go(page, '/search/%2F/duties-0');
+    await Promise.all(answers);
+    await page.getByText('Dead-lettered to duties.failed').waitFor();
+    await page.getByText('Searching for the times').waitFor({ state: 'detached' });
+    expect(await isCalledDeleted(page)).toBe(false);
+  });
+});
+
 describe('reasons', () => {
   it('that differ in a status code have rows of their own, and can be found and deleted', async () => {
     await failing('charges', [402, 402, 402, ...Array(7).fill(503)], 'retrying');

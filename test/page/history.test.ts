@@ -254,6 +254,5 @@ it('has only the recorded events of a job, and says how to record the others', a
   await page.getByText(/^Queue unrecorded does not record .* track: 7D and history-max-age: 7D/).waitFor();
   expect(await eventsIn(page)).toEqual([
     'Dead-lettered to unrecorded.failed queue unrecorded, worker NAME rejected by a consumer: <b>no funds</b>',
-    'Waiting queue unrecorded.failed',
   ]);
 });

@@ -48,6 +48,16 @@ it('does not call a rejected job dead-lettered if its queue has no dead-letter e
   expect(titles({ state: 'failed', at: 1, attempts: 1 })).toEqual(['Attempt 1 failed']);
 });
 
+it('shows neither a dead letter nor a job on hold as waiting', () => {
+  const failed = { queue: 'jobs', state: 'failed', at: 1, attempts: 1, sent_to: { exchange: 'dlx' } };
+  const letter = copy({ in: 'failed', queue: 'dead', died: { queue: 'jobs', reason: 'rejected', at: 1 } });
+  const tracked = { queue: 'dead', state: 'waiting', attempts: 0, dead_letter: true };
+  const titlesOf = (states: JobState[], one: FoundMessage) => eventsOf(states, [one]).map(({ title }) => title);
+  expect(titlesOf([], letter)).toEqual(['Dead-lettered to dead']);
+  expect(titlesOf([failed, tracked], letter)).toEqual(['Attempt 1 failed', 'Dead-lettered to exchange dlx']);
+  expect(titlesOf([], copy({ on_hold: true }))).toEqual(['Published', 'On hold']);
+});
+
 it('shows one return and no replay, although published retries inherit the headers of both', () => {
   const headers = { 'x-sent-back': [{ time: 3, user: 'ann', queue: 'jobs' }], 'x-replayed-from': { queue: 'jobs' } };
   const past = (id: string, at: number, more = {}) =>

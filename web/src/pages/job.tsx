@@ -55,10 +55,7 @@ export function JobPage({ vhost, queue, id }: JobProps) {
     setTurn(before => before + 1);
     reload();
   };
-  // Hide the timeline's `now` event for a dead letter: that event would show the job as waiting, although no worker will take it.
-  const events = eventsOf(states, message === undefined ? [] : [message]).filter(
-    ({ kind }) => kind !== 'now' || message?.in !== 'failed',
-  );
+  const events = eventsOf(states, message === undefined ? [] : [message]);
   const title = (
     <>
       <small>

@@ -70,7 +70,8 @@ function States({ id, vhost, data, onChanged }: StatesProps) {
                   <a href={href(['queues', vhost, state.queue])}>{state.queue}</a>
                 </td>
                 <td>
-                  {state.state} {state.cancelled && <Mark>cancelled</Mark>}
+                  {state.dead_letter && state.state === 'waiting' ? 'dead letter' : state.state}{' '}
+                  {state.cancelled && <Mark>cancelled</Mark>}
                 </td>
                 <td>{timeText(state)}</td>
                 <td data-title="Attempts" class="number">

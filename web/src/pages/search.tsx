@@ -2,7 +2,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { FoundMessage, FoundPage, Message, SearchStage } from '../../../src/http-api/messages.ts';
 import { useAccess } from '../lib/access.ts';
 import { api, at } from '../lib/api.ts';
-import { count, dateTime, plural } from '../lib/format.ts';
+import { count, dateTime } from '../lib/format.ts';
 import { href, refine, useRoute } from '../lib/route.ts';
 import { Heading, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
@@ -10,7 +10,7 @@ import { jobAddress } from './job/address.ts';
 import { MessageStates } from './message-states.tsx';
 import type { Found } from './queue/found.ts';
 import { useFoundMessages } from './queue/found-messages.ts';
-import { MoreButton } from './queue/found-status.tsx';
+import { MoreButton, Unsearched } from './queue/found-status.tsx';
 import { MessageRow } from './queue/message-row.tsx';
 import { SendThis } from './queue/messages.tsx';
 import { isFree } from './queue/wanted.ts';
@@ -85,20 +85,18 @@ export function SearchPage() {
 
 function FoundEverywhere({ text, vhost }: { readonly text: string; readonly vhost: string }) {
   const [step, setStep] = useState<Omit<FoundPage, 'messages'> | undefined>();
-  const [silent, setSilent] = useState(0);
   const path = vhost === '' ? 'warren/find' : at('warren/find/:vhost', vhost);
   const { found, load, stop } = useFoundMessages<string, FoundMessage>(async (sought, after, wanted, signal) => {
     const search = { where: { '': sought }, match: 'part', after, count: wanted };
     const answer = await api('POST', path, search, signal);
     setStep(answer);
-    setSilent(before => before + answer.silent_queues);
     return answer;
   });
   useEffect(() => {
     void load(text);
     return stop;
   }, []);
-  const { messages = [], error, isAll, isLooking } = found;
+  const { messages = [], error, silent, isAll, isLooking } = found;
   return (
     <>
       <p role="status">
@@ -110,11 +108,7 @@ function FoundEverywhere({ text, vhost }: { readonly text: string; readonly vhos
         )}
       </p>
       {error !== undefined && <Waiting error={error} />}
-      {silent > 0 && (
-        <p class="problem" role="alert">
-          {plural(silent, 'queue')} could not be searched: no answer from the leader.
-        </p>
-      )}
+      <Unsearched of={found} />
       {isAll && messages.length === 0 && silent === 0 && (
         <p class="empty">
           No message contains “{text}”. Consumed messages can be found only in queues with a history, and in streams.

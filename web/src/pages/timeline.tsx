@@ -1,13 +1,16 @@
 import { useEffect } from 'preact/hooks';
 import type { JobState, JobStates } from '../../../src/http-api/jobs.ts';
 import type { FoundMessage } from '../../../src/http-api/messages.ts';
+import { useAccess } from '../lib/access.ts';
 import { api, at } from '../lib/api.ts';
 import { dateTime } from '../lib/format.ts';
 import { type Polled, usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { JobActions, JobDetails, LeftDeadLetters } from './job/job-details.tsx';
+import { useWorkQueue } from './jobs/work-queue.ts';
 import { useFoundMessages } from './queue/found-messages.ts';
+import { Unsearched } from './queue/found-status.tsx';
 import { idOf, jobIdOf } from './queue/message.ts';
 import { useSettingValues } from './queue/setting-values.ts';
 import { CancelJob } from './timeline/cancel-job.tsx';
@@ -61,7 +64,7 @@ export function TimelinePage({ vhost, id }: JobProps) {
         />
       </Heading>
       <JobDetails status={status} message={message} />
-      {search.found.isAll && !search.hasMessage && <LeftDeadLetters status={status} />}
+      {search.isComplete && !search.hasMessage && status !== undefined && <IfLeft vhost={vhost} status={status} />}
       <Workflow key={`${vhost} ${id}`} vhost={vhost} id={id} />
       <section class="panel" aria-label="Timeline">
         <h2>Timeline</h2>
@@ -70,6 +73,13 @@ export function TimelinePage({ vhost, id }: JobProps) {
       </section>
     </Page>
   );
+}
+
+/** The search covers only the queues that the user may read. */
+function IfLeft({ vhost, status }: { readonly vhost: string; readonly status: JobState }) {
+  const letters = useWorkQueue(vhost, status.queue).data?.dead_letter_queue;
+  const mayRead = useAccess(vhost, letters ?? status.queue).read;
+  return letters !== undefined && mayRead ? <LeftDeadLetters status={status} /> : null;
 }
 
 /** Searches all queues of a virtual host for the messages with a job's id. The search starts when `states` has been loaded. */
@@ -85,11 +95,12 @@ export function useCopies(vhost: string, id: string, states: readonly JobState[]
     return stop;
   }, [stays]);
   const copies = found.messages?.filter(copy => idOf(copy) === jobIdOf(id)) ?? [];
-  // A search that has stopped early may have missed it.
+  const isComplete = found.isAll && found.silent === 0;
+  // An incomplete search may have missed it.
   const hasMessage =
     found.messages !== undefined &&
-    (found.messages.some(copy => copy.in !== 'past') || !(found.isAll || found.isLooking));
-  return { found, copies, hasMessage, stop, again, more: () => void load(jobIdOf(id), found.next) };
+    (found.messages.some(copy => copy.in !== 'past') || !(isComplete || found.isLooking));
+  return { found, copies, isComplete, hasMessage, stop, again, more: () => void load(jobIdOf(id), found.next) };
 }
 
 interface TimelineProps extends JobStates {
@@ -102,7 +113,7 @@ export function Timeline({
   vhost,
   states,
   silent_queues: silent,
-  search: { found, copies, stop, more },
+  search: { found, copies, isComplete, stop, more },
 }: TimelineProps) {
   const events = eventsOf(states, copies);
   return (
@@ -110,6 +121,7 @@ export function Timeline({
       {events.length > 0 && <Steps vhost={vhost} of={events} />}
       {found.error !== undefined && <Waiting error={found.error} />}
       {silent !== undefined && <p class="warning">Events may be missing: no answer from {silent.join(', ')}.</p>}
+      {silent === undefined && <Unsearched of={found} />}
       {!found.isAll && found.error === undefined && found.messages !== undefined && (
         <p class="note">
           {found.isLooking
@@ -120,7 +132,7 @@ export function Timeline({
           </button>
         </p>
       )}
-      {found.isAll && events.length === 0 && silent === undefined && (
+      {isComplete && events.length === 0 && silent === undefined && (
         <p class="empty">
           No queue that you may read has a record of this id. To record jobs, give their queue an <PolicyLink /> with{' '}
           <code>track: 7D</code> and <code>history-max-age: 7D</code>.

@@ -9,6 +9,7 @@ type Browsed<Row> = {
   readonly messages: readonly Row[];
   readonly next?: Place;
   readonly looked?: number;
+  readonly silent_queues?: number;
   readonly doubts?: Doubts;
 };
 
@@ -17,6 +18,7 @@ const NOTHING: Found<never> = {
   messages: undefined,
   next: undefined,
   looked: 0,
+  silent: 0,
   isAll: false,
   isLooking: false,
   error: undefined,
@@ -62,6 +64,7 @@ export function useFoundMessages<Search, Row extends Message = Message>(pageOf: 
           ...before,
           messages: [...((earlier ?? before).messages ?? []), ...page.messages],
           looked: (earlier ?? before).looked + (page.looked ?? page.messages.length),
+          silent: (earlier ?? before).silent + (page.silent_queues ?? 0),
           doubts: addedDoubts((earlier ?? before).doubts, page.doubts),
           next: page.next,
           isAll: page.next === undefined,

@@ -1,5 +1,6 @@
 import { doubtTexts } from '../../../../src/http-api/doubts.ts';
 import type { Amount } from '../../lib/counts.ts';
+import { plural } from '../../lib/format.ts';
 import { Warnings } from '../../parts/small.tsx';
 import { type Found, statusOf } from './found.ts';
 
@@ -34,4 +35,11 @@ export const MoreButton = ({ of, onClick }: { readonly of: Found; readonly onCli
     <button type="button" onClick={onClick}>
       Show more
     </button>
+  );
+
+export const Unsearched = ({ of: { silent } }: { readonly of: Pick<Found, 'silent'> }) =>
+  silent === 0 ? null : (
+    <p class="problem" role="alert">
+      {plural(silent, 'queue')} could not be searched: no answer from the leader.
+    </p>
   );

@@ -13,7 +13,9 @@ export interface Found<Row extends Message = Message> {
   readonly next: Place | undefined;
   /** The number of searched messages. */
   readonly looked: number;
-  /** Whether all messages were searched. */
+  /** The number of queues that a search in several queues has left out, because their leader does not answer. */
+  readonly silent: number;
+  /** Whether the search has reached its end. */
   readonly isAll: boolean;
   readonly isLooking: boolean;
   /** The messages that the search names only perhaps. */
@@ -23,7 +25,7 @@ export interface Found<Row extends Message = Message> {
 
 /** Says how many messages were found, and how many of `total` were searched. */
 export function statusOf(
-  { messages, looked, isAll, isLooking }: Omit<Found, 'next' | 'error'>,
+  { messages, looked, isAll, isLooking }: Omit<Found, 'next' | 'silent' | 'error'>,
   total: Amount,
   isSearch: boolean,
 ): string {
