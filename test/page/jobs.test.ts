@@ -5,7 +5,7 @@ import { connect, type Warren } from '../../src/client/client.ts';
 import { faultsOf } from '../harness/page/accessibility.ts';
 import { countsOf, incidentIn, threeClickErrands } from '../harness/page/job-errands.ts';
 import { HISTORY, startIncident } from '../harness/page/job-incident.ts';
-import { go, PageTest } from '../harness/page/page-test.ts';
+import { go, PageTest, unfold } from '../harness/page/page-test.ts';
 import { eventually } from '../harness/waiting.ts';
 
 let test: PageTest;
@@ -311,8 +311,15 @@ describe('a batch', () => {
     await page.getByRole('region', { name: 'State' }).getByText('on hold, until it is retried or deleted').waitFor();
     await page.getByRole('button', { name: 'Send back…' }).waitFor();
 
+    await go(page, '/queues?name=sheets');
+    const row = page.getByRole('row', { name: '1 on hold' });
+    expect(await row.innerText()).not.toContain('delayed');
+
     isBroken = false;
-    await go(page, '/jobs/%2F/sheets?tab=failed');
+    await go(page, '/');
+    await unfold(page);
+    await page.getByRole('listitem').filter({ hasText: 'In queue sheets' }).getByText('Inspect and send back…').click();
+    await page.getByText('On hold (1)').waitFor();
     await press(page, 'Send all back…');
     await page.getByRole('button', { name: /^Send (all )?1 back$/ }).click();
     await go(page, '/jobs/%2F/exports/may');

@@ -41,7 +41,11 @@ it('makes a schedule, runs it, pauses it and removes it', async () => {
   await page.getByRole('button', { name: 'Resume' }).click();
   await row.waitFor();
 
-  await page.getByRole('button', { name: 'Remove…' }).click();
+  await page.setViewportSize({ width: 390, height: 800 });
+  const remove = page.getByRole('button', { name: 'Remove…' });
+  const { x, width } = (await remove.boundingBox())!;
+  expect(x + width).toBeLessThanOrEqual(390);
+  await remove.click();
   await page.getByRole('dialog').getByRole('button', { name: 'Remove' }).click();
   await page.getByText('None yet.').waitFor();
 });

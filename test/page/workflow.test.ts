@@ -30,13 +30,16 @@ it('opens an order from the id of its last task, and completes it by sending its
   const page = await test.open(`/search?text=${lastId}`);
   await page.setViewportSize({ width: 1_280, height: 800 });
   await page.locator('.workflow .is-failed').waitFor();
-  expect(await stepsIn(page)).toEqual([
-    'shop.charge(4704)|jobs|done|2|retried after ConnectionError: the bank is down',
-    "shop.pack(4704, 'lamp')|jobs|done|1|",
-    "shop.pack(4704, 'desk')|jobs|done|1|",
-    'shop.ship(4704)|jobs|done|1|',
-    'shop.send_receipt(4704)|mails|failed|1|raised ValueError: the mailbox is full',
-  ]);
+  // The poll of the chord is listed until it has seen that the body was sent.
+  await expect
+    .poll(() => stepsIn(page))
+    .toEqual([
+      'shop.charge(4704)|jobs|done|2|retried after ConnectionError: the bank is down',
+      "shop.pack(4704, 'lamp')|jobs|done|1|",
+      "shop.pack(4704, 'desk')|jobs|done|1|",
+      'shop.ship(4704)|jobs|done|1|',
+      'shop.send_receipt(4704)|mails|failed|1|raised ValueError: the mailbox is full',
+    ]);
   await page.locator('.messages .died').waitFor();
   expect(await cutOff(page, '.messages :is(.id, .died)')).toEqual([]);
 

@@ -41,5 +41,6 @@ export const onHoldProblem = ({ vhost, queue, jobs, groups }: QueueOnHold): Foun
   text: onHoldText({ vhost, queue, jobs, groups }),
   next: `remove the cause, which this command shows; then retry the jobs with ${commandIn(vhost, 'messages redrive', queue)}, or cancel or delete them`,
   command: commandIn(vhost, 'messages failures', queue),
+  kind: 'on-hold',
   about: { kind: 'queue', vhost, name: queue },
 });

@@ -23,7 +23,7 @@ function detailsOf({ time: _, event: __, node: ___, user, address, protocol, vho
 }
 
 const columnsFor = (open: (event: AuditEvent) => void): readonly Column<AuditEvent>[] => [
-  { title: 'Time', width: 214, value: ({ time }) => new Date(time) },
+  { title: 'Time', width: 214, from: 500, value: ({ time }) => new Date(time) },
   {
     title: 'Event',
     widthMin: 136,

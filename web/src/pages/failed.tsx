@@ -76,7 +76,10 @@ export function FailedPage() {
 /** Says so if only other virtual hosts have failed messages. */
 const None = ({ vhost, elsewhere }: { readonly vhost: string; readonly elsewhere: readonly FailedRow[] }) =>
   elsewhere.length === 0 ? (
-    <p class="empty">No failed messages: each dead-letter queue is empty or has consumers.</p>
+    <p class="empty">
+      No failed messages: each dead-letter queue is empty or has consumers. Jobs on hold stay in their queues, and are
+      listed under <a href={href(['jobs'])}>Jobs</a>.
+    </p>
   ) : (
     <p class="warning" role="status">
       None in {vhost}, but {plural(sumOf(elsewhere), 'failed message')} in{' '}

@@ -80,7 +80,12 @@ export function OverviewPage() {
           href={href(['queues'], { sort: 'messages_unacknowledged', desc: '1' })}
         />
         {areCounted && delayed > 0 && (
-          <Figure label="Delayed" value={count(delayed)} href={href(['queues'], { only: 'messages_resting>0' })} />
+          <Figure
+            label="Delayed"
+            value={count(delayed)}
+            note={attention?.some(({ kind }) => kind === 'on-hold') ? 'or on hold' : undefined}
+            href={href(['queues'], { only: 'messages_resting>0' })}
+          />
         )}
         <Figure label="Published" value={perSecond(rateOf(stats, 'publish'))} />
         <Figure label="Delivered" value={perSecond(rateOf(stats, 'deliver_get'))} />

@@ -21,9 +21,9 @@ import { DeclareQueue } from './queues/declare.tsx';
 import { keyOf, useQueueSelection } from './queues/selection.ts';
 
 const COLUMNS = [
-  'vhost,name,type,state,durable,exclusive,arguments,policy,additive_policies,consumers,messages,messages_ready,messages_behind,messages_resting,messages_unacknowledged',
+  'vhost,name,type,state,durable,exclusive,arguments,policy,additive_policies,consumers,messages,messages_ready,messages_behind,messages_unacknowledged',
   'message_stats.publish_details,message_stats.deliver_get_details,messages_details,waiting_since',
-  'has_dead_letters,message_bytes,node',
+  'messages_resting,messages_on_hold,has_dead_letters,message_bytes,node',
 ].join();
 
 /** The conditions that the node compares with each row, and their texts. */
@@ -137,7 +137,7 @@ const columnsFor = (hasVhosts: boolean): readonly Column<QueueRow>[] => [
 
 /** Labels for properties that few queues have. */
 function About({ of: row }: { readonly of: QueueRow }) {
-  const { type, state, durable, exclusive, messages_resting: delayed = 0 } = row;
+  const { type, state, durable, exclusive, messages_resting: resting = 0, messages_on_hold: onHold = 0 } = row;
   return (
     <>
       {state === 'down' && <Mark kind="bad">unavailable</Mark>}
@@ -146,7 +146,8 @@ function About({ of: row }: { readonly of: QueueRow }) {
       {row.has_dead_letters && <Mark kind="bad">dead letters</Mark>}
       {type === 'stream' && <Mark>stream</Mark>}
       {row.messages_behind !== undefined && <Mark>{count(availableIn(row))} available</Mark>}
-      {delayed > 0 && <Mark>{count(delayed)} delayed</Mark>}
+      {onHold > 0 && <Mark kind="bad">{count(onHold)} on hold</Mark>}
+      {resting > onHold && <Mark>{count(resting - onHold)} delayed</Mark>}
       {!durable && <Mark>transient</Mark>}
       {exclusive && <Mark>exclusive</Mark>}
       <PolicyMarks of={row} />

@@ -100,7 +100,7 @@ function FoundEverywhere({ text, vhost }: { readonly text: string; readonly vhos
   return (
     <>
       <p role="status">
-        {progressText(found, step)}{' '}
+        {(error === undefined || messages.length > 0) && progressText(found, step)}{' '}
         {isLooking && (
           <button type="button" class="quiet" onClick={stop}>
             Stop

@@ -25,7 +25,7 @@ export function JobBatch({
         <meter min={0} max={total} value={done} aria-label="Parts that are done" />
       </p>
       {parts.length > 0 && (
-        <table class="plain" aria-label="Failed parts">
+        <table class="plain failed-parts" aria-label="Failed parts">
           <thead>
             <tr>
               <th>Part</th>

@@ -102,7 +102,11 @@ function JobRow({
         <code>{data}</code>
       </td>
       <td class="id" title={id}>
-        {id !== undefined && <a href={address}>{id}</a>}
+        {id !== undefined && (
+          <a href={address} dir="ltr">
+            {id}
+          </a>
+        )}
       </td>
       <td class={attempt ? 'number attempt' : 'number attempt nothing'} data-title="Attempt">
         {attempt ? count(attempt) : '–'}

@@ -5,6 +5,7 @@ import { count, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
 import { exchangeHref, traceHref } from '../../parts/bindings.tsx';
 import { complain, say } from '../../parts/notices.tsx';
+import { tabOf } from '../jobs/work-queue.ts';
 import { type Line, linesOf } from './lines.ts';
 
 interface HealthProps {
@@ -109,6 +110,12 @@ function Remedy({
   if (kind === 'failed' || kind === 'failed-jobs')
     return (
       <a class="button" href={href(['failed'])}>
+        Inspect and send back…
+      </a>
+    );
+  if (kind === 'on-hold' && only !== undefined)
+    return (
+      <a class="button" href={tabOf({ vhost: only.vhost ?? '/', name: only.name }, 'failed')}>
         Inspect and send back…
       </a>
     );

@@ -36,6 +36,11 @@ const TOGETHER: Readonly<Record<string, readonly [text: string, next?: string]>>
   cycle: ['cycles in the topology'],
 };
 
+/** The next step for kinds of problems whose own text speaks of commands, because the overview has a button for them. */
+const NEXT_HERE: Readonly<Record<string, string>> = {
+  'on-hold': 'find out why they failed, then send them back, or delete them',
+};
+
 /** The problems in the form of the overview: one line for each kind, and times in the time zone of the user. */
 export function linesOf(attention: readonly Attention[]): readonly Line[] {
   const kinds = new Map<string, Attention[]>();
@@ -51,7 +56,7 @@ export function linesOf(attention: readonly Attention[]): readonly Line[] {
         level,
         kind,
         text: capitalized(withDates(text)),
-        next: capitalized(next),
+        next: capitalized(NEXT_HERE[kind ?? ''] ?? next),
         command,
         about: places,
         more: 0,

@@ -20,6 +20,8 @@ const HEALTHY: ReadonlySet<string> = new Set([
   'single-active',
 ]);
 
+const TITLES: Readonly<Record<string, string>> = { delay: 'Not due yet', 'on-hold': 'On hold' };
+
 interface ExplanationProps {
   readonly vhost: string;
   readonly name: string;
@@ -42,10 +44,8 @@ export function Explanation({ vhost, name, needsConsumer, showsDelays }: Explana
       <SharedLimitWait vhost={vhost} queue={name} messages={limited?.messages} />
       {messages.map(({ text, reason, messages: waiting }) => (
         <p key={text} class={reason === 'delay' ? 'note' : 'warning'}>
-          {waiting === undefined
-            ? 'All messages wait'
-            : `${reason === 'delay' ? 'Not due yet' : 'Waiting messages'} (${count(waiting)})`}
-          : {withDates(text)}.
+          {waiting === undefined ? 'All messages wait' : `${TITLES[reason] ?? 'Waiting messages'} (${count(waiting)})`}:{' '}
+          {withDates(text)}.
         </p>
       ))}
       {consumers.some(({ reason }) => !HEALTHY.has(reason)) && (
