@@ -141,7 +141,7 @@ describe('actions', () => {
 
     await page.getByRole('link', { name: 'job-7' }).focus();
     for (const key of ['Tab', 'Enter']) await page.keyboard.press(key);
-    await page.getByRole('button', { name: 'Retry 1 now' }).waitFor();
+    await page.getByRole('button', { name: 'Retry 1 now', disabled: false }).waitFor();
     for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
     await expect.poll(() => idsIn(page)).toEqual(['job-3']);
   });
