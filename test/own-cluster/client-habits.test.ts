@@ -34,6 +34,34 @@ afterAll(() => broker?.stop());
 
 const told = (text: string) => expect.poll(() => notices).toContainEqual(expect.stringContaining(text));
 
+describe('a job without an id', () => {
+  type Charge = (key: string) => string;
+  const handlers: Readonly<Record<string, (job: Job, charge: Charge) => unknown>> = {
+    'in a step': (job, charge) => job.step('charge', () => charge(`${job.id}/charge`)),
+    'before a step': ({ id, step }, charge) => step('charge', () => charge(`${id}/charge`)),
+  };
+  const firstEnd = async (handle: (job: Job) => unknown) => {
+    const jobs = await warren.jobs(`no-id-${crypto.randomUUID()}`);
+    await jobs.queue.publish({ order: 17 });
+    return new Promise(onEnd => jobs.work((_, job) => handle(job), { onEnd }));
+  };
+
+  it.each(Object.keys(handlers))('fails if its id is read %s, and shares no idempotency key', async place => {
+    const charge = vi.fn<Charge>();
+    const error = { message: expect.stringContaining('this job has no id') };
+    expect(await firstEnd(job => handlers[place]!(job, charge))).toMatchObject({ outcome: 'failed', error });
+    expect(charge).not.toHaveBeenCalled();
+  });
+
+  it('runs steps that need no id, and can be logged', async () => {
+    const handle = async (job: Job) => {
+      await job.step('log', () => JSON.stringify(job).length);
+      expect(job.id).toBeUndefined();
+    };
+    expect(await firstEnd(handle)).toMatchObject({ outcome: 'done' });
+  });
+});
+
 describe('a call that fails', () => {
   it('is reported if nothing waits for it, and only then', async () => {
     const [queue, exchange] = [warren.existingQueue('missing'), warren.existingExchange('missing')];

@@ -21,7 +21,7 @@ const BATCH_HEADERS: ReadonlySet<string> = new Set([BATCH_HEADER, BARRIER_HEADER
 export interface Job {
   /**
    * The job's id, which is the same in all attempts, and so suits as an idempotency key. It is undefined only if the job was published
-   * without an id, for example by an AMQP client.
+   * without an id, for example by an AMQP client. A handler that reads it then, and runs a step, gets a `PermanentError`.
    */
   readonly id: string | undefined;
   /** The key that the job was published with, or the `id` of its schedule. Earlier and later jobs may have the same one. */
@@ -111,6 +111,10 @@ export class RetryError extends Error {
 }
 markClass(RetryError, 'RetryError');
 
+/** All such jobs would have one idempotency key, such as `undefined/charge`, and a bank would execute only the first. */
+const stepWithoutId = (): PermanentError =>
+  new PermanentError('the handler has steps and reads job.id, but this job has no id: publish it with a message id');
+
 /** Where a worker gets its jobs. */
 type Source = Pick<Parent, 'broker' | 'queue'>;
 
@@ -120,6 +124,8 @@ export class Attempt implements Job {
   readonly #queueAttempts: number;
   readonly #source: Source;
   #hasBatch = false;
+  #hasReadMissingId = false;
+  #runningSteps = 0;
 
   constructor(message: Message, idHeader: string | undefined, queueAttempts: number, source: Source) {
     this.#source = source;
@@ -128,8 +134,17 @@ export class Attempt implements Job {
     this.#message = message;
   }
 
+  /** Internal to the client: returns the id without the effects of a handler's read. */
+  static idOf(job: Attempt): string | undefined {
+    return job.#message.messageId ?? job.#message.correlationId;
+  }
+
   get id(): string | undefined {
-    return this.#message.messageId ?? this.#message.correlationId;
+    const id = Attempt.idOf(this);
+    if (id !== undefined) return id;
+    if (this.#runningSteps > 0) throw stepWithoutId();
+    this.#hasReadMissingId = true;
+    return undefined;
   }
 
   get key(): string | undefined {
@@ -179,20 +194,33 @@ export class Attempt implements Job {
    * job if its lease cannot be renewed in time.
    */
   toJSON(): unknown {
-    const { id, key, name, publishedAt, attempt, maxAttempts, headers, progress } = this;
-    const fields = { ...this, id, key, name, publishedAt, attempt, maxAttempts, headers, progress };
+    const { key, name, publishedAt, attempt, maxAttempts, headers, progress } = this;
+    const fields = { ...this, id: Attempt.idOf(this), key, name, publishedAt, attempt, maxAttempts, headers, progress };
     return JSON.parse(JSON.stringify(fields, (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value)));
   }
 
   // The methods are bound, because handlers take the job apart: `(data, { step }) => ...`.
   readonly saveProgress: Job['saveProgress'] = (progress, options) => this.#message.saveProgress(progress, options);
-  readonly step: Job['step'] = (...call) => this.#message.step(...call);
+  readonly step: Job['step'] = (name, run, ...none) => {
+    const needsWatch = Attempt.idOf(this) === undefined && typeof run === 'function';
+    return this.#message.step(name, needsWatch ? () => this.#runWithoutId(run) : run, ...none);
+  };
   readonly batch: Job['batch'] = (...call) =>
     mayBeUnawaited('batch', this.#batch(...call), this.#source.broker.link.notices);
   readonly partResults = (() => partResults(this.#parent)) as Job['partResults'];
 
   get #parent(): Parent {
-    return { ...this.#source, id: this.id, message: this.#message };
+    return { ...this.#source, id: Attempt.idOf(this), message: this.#message };
+  }
+
+  async #runWithoutId<Result>(run: () => Result | Promise<Result>): Promise<Result> {
+    if (this.#hasReadMissingId) throw stepWithoutId();
+    this.#runningSteps++;
+    try {
+      return await run();
+    } finally {
+      this.#runningSteps--;
+    }
   }
 
   async #batch(...call: Parameters<Job['batch']>): Promise<void> {
