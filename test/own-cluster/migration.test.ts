@@ -64,12 +64,16 @@ it('a move by the guide: plan, begin, clients move one by one, finish; and all o
   const [near, far] = [here, there].map(({ ports }) => new HttpTestClient(ports[0]!.management));
   await near!.ask('DELETE', '/api/permissions/%2F/app');
   await far!.ask('DELETE', '/api/users/former');
-  // It can be run again, and knows what it was told; a bridge that does not run for whatever reason does so then.
+  // It can be run again, and knows what it was told. A bridge that was paused, as for the order of its queue, stays paused.
   await runWarren(here, 'shovels', 'pause', 'bridge-of-orders', '--vhost', 'shop');
-  expect(await migrate('begin')).toEqual({
+  const again = await migrate('begin');
+  expect(again).toEqual({
     code: 0,
     text: expect.stringContaining("permission of user 'app' in vhost '/': it is not copied again"),
   });
+  expect(again.text).toMatch(/these bridges stay paused .*bridge-of-orders/);
+  await runWarren(here, 'shovels', 'resume', 'bridge-of-orders', '--vhost', 'shop');
+  await expect.poll(async () => (await migrate('status')).text).not.toContain('does not run');
   expect((await near!.ask('GET', '/api/permissions/%2F/app')).status).toBe(404);
 
   // Operators who know nothing of the move are told of it, and see the queues that they know.

@@ -1,14 +1,14 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
-import { complain, EXIT_OK, EXIT_PARTLY, printLines } from '../lib/command.ts';
+import { complain, EXIT_OK, EXIT_PARTLY, inform, printLines } from '../lib/command.ts';
 import { keepMove, putBridge, readMove, type WantedMove } from './bridges.ts';
 import { importHere, importThere, isAnyUncopied, readDefinitions, recordShared } from './definitions.ts';
 import { persistentFault } from './persistent-fault.ts';
 import { sidesOf, UNCOPIED } from './progress.ts';
 import { problemWith } from './recognition.ts';
 import { idleAmong } from './refusals.ts';
-import { isMeant, keyOf, queuesText } from './side.ts';
+import { isMeant, keyOf, listed, queuesText, queueText } from './side.ts';
 
 /** The time limit for the start of all bridges. Those that do not run are then reported with their reasons. */
 const RUNNING_MS = 30_000;
@@ -43,8 +43,12 @@ export async function beginMove(
   const begun = await readMove(client);
   const fault =
     begun.ok && begun.value !== undefined
-      ? await persistentFault(client, begun.value, { clock, waitMs: RUNNING_MS }, idleAmong)
+      ? await persistentFault(client, begun.value, { clock, waitMs: RUNNING_MS }, all =>
+          idleAmong(all.filter(({ bridge }) => bridge?.state !== 'paused')),
+        )
       : undefined;
+  const paused = ((begun.ok && begun.value?.bridges) || []).filter(({ isPaused }) => isPaused).map(queueText);
+  if (paused.length > 0) inform(`these bridges stay paused until you run warren shovels resume: ${listed(paused)}`);
   if (fault === undefined) {
     await keepMove(client, wanted, { isComplete: refused.length === 0 });
     const isWhole = refused.length === 0 && !(await isAnyUncopied(client, wanted));

@@ -1,4 +1,5 @@
 import { parseJson } from '../../broker/policies/json-value.ts';
+import { at } from '../../http-api/paths.ts';
 import { type Result, succeeded } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
 import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
@@ -17,7 +18,7 @@ export interface StoredBridge {
   readonly name: string;
   readonly queue: string;
   readonly value: string;
-  /** Whether the bridge is paused, for example because `begin` was interrupted after defining it. */
+  /** Whether an operator has paused the bridge, or `begin` was interrupted after defining it. */
   readonly isPaused: boolean;
 }
 
@@ -33,7 +34,7 @@ export interface Move {
 /** The settings of a new move. */
 export type WantedMove = Omit<Move, 'bridges'>;
 
-/** Creates a bridge between queues with the same name, in the direction of `mode`. An identical bridge is left unchanged. */
+/** Creates a bridge between queues with the same name, in the direction of `mode`. An operator's pause stays. */
 export async function putBridge(
   client: AdminClient,
   { other, bridges }: Pick<Move, 'other' | 'bridges'>,
@@ -49,11 +50,14 @@ export async function putBridge(
     'src-uri': other.uriOf(vhost),
   });
   const stored = bridges.find(bridge => bridge.vhost === vhost && bridge.name === name);
+  const place = { kind: 'parameter', vhost, component: SHOVEL, name } as const;
   if (stored !== undefined && isSame(parseJson(stored.value), parseJson(value))) {
-    if (stored.isPaused) await sendChange(client, { kind: 'shovel', vhost, name, change: 'resume' });
-    return;
-  }
-  await sendChange(client, { kind: 'parameter', vhost, component: SHOVEL, name, value });
+    // Setting it again starts a bridge that has never run, but not one that an operator has paused.
+    if (stored.isPaused) await sendChange(client, { ...place, value: stored.value });
+  } else if (stored?.isPaused) {
+    const path = at('parameters/:component/:vhost/:name', SHOVEL, vhost, name);
+    await client.api('PUT', path, { value: parseJson(value), paused: true });
+  } else await sendChange(client, { ...place, value });
 }
 
 /** Returns the current move. Undefined if there is none, and an error text if it cannot continue. */
