@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { derivedUuid, digestOf } from '../../../../../src/lib/digest.ts';
 import { VERSIONS } from '../../../../../src/lib/versions.ts';
-import { type MessageFields, TRACKED_ID } from '../../../../../src/message/message-block.ts';
+import { type MessageFields, ResultMode, TRACKED_ID } from '../../../../../src/message/message-block.ts';
 import { type Command, writeCommand } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
@@ -133,4 +133,15 @@ it.each([
   const { run } = jobQueue();
   run(first);
   expect([run(first), run(second)]).toEqual([undefined, { kind: 'other-job', jobId, isDuplicate: false }]);
+});
+
+it('deletes the result that a key shows', () => {
+  const { run, statusOf } = jobQueue();
+  const result = (id: string, mode: ResultMode): Write =>
+    withId(id, { ids: [{ header: TRACKED_ID, digest: digestOf(id) }], resultOf: { consumer: 0, number: mode } });
+  run(keyed(1), consume(1));
+  run(result(idOf(1), ResultMode.ofMessage), settle(Settlement.settle, 1, 1, 1));
+  expect(statusOf(idOf(1))).toMatchObject({ state: 'done', resultAt: 0 });
+  run(result('k', ResultMode.deleted));
+  expect(statusOf(idOf(1))?.resultAt).toBeUndefined();
 });
