@@ -1,5 +1,5 @@
 import { BARRIER_HEADER, BATCH_HEADER, PARENT_QUEUE_HEADER, PARTS_HEADER } from '../../message/batch.ts';
-import { ID_HEADER, KEY_HEADER, keyOf } from '../../message/job-key.ts';
+import { ID_HEADER, KEY_HEADER, keyOf, RUN_HEADER } from '../../message/job-key.ts';
 import { RETRY_HEADERS } from '../../message/own-retries.ts';
 import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts';
 import { PROGRESS } from '../job-state/progress.ts';
@@ -178,7 +178,11 @@ export class Attempt implements Job {
       (isOfBatch && BATCH_HEADERS.has(name)) ||
       name === this.#idHeader ||
       name.startsWith(PROGRESS);
-    return Object.fromEntries(Object.entries(this.#message.headers).filter(([name]) => !isOwn(name)));
+    const headers = Object.fromEntries(Object.entries(this.#message.headers).filter(([name]) => !isOwn(name)));
+    // Handlers may read this header, but must not copy it: beside `x-death`, it would keep a new job from being deduplicated.
+    if (this.id !== undefined && headers[RUN_HEADER] === this.id)
+      Object.defineProperty(headers, RUN_HEADER, { enumerable: false });
+    return headers;
   }
 
   get signal(): AbortSignal {
