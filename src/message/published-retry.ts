@@ -1,7 +1,7 @@
 import { FAILURE_REASON, FAILURE_WORKER } from './death-headers.ts';
 import { numberIn } from './delay-header.ts';
 import type { FailedAttempt } from './failure-reason.ts';
-import { textOf } from './field-table.ts';
+import { type FieldTable, textOf } from './field-table.ts';
 import { lastDeathOf } from './first-life.ts';
 import { encodedName, mayHaveHeader } from './header-scan.ts';
 import { retryNumberOf } from './job-id.ts';
@@ -12,11 +12,15 @@ const RETRIES = 'retries';
 const ENCODED_RETRIES = encodedName(RETRIES);
 const ENCODED_REASON = encodedName(FAILURE_REASON);
 
-/** Whether a worker has published the message as the next attempt at a job. */
-export function isPublishedRetry({ messageId = '', headers }: BasicProperties): boolean {
+/** Whether these are the headers of a retry of a Celery task. */
+export function isCeleryRetry(headers: FieldTable | undefined): boolean {
   const retries = isCeleryTask(headers) ? headers!.get(RETRIES) : undefined;
-  return retryNumberOf(messageId) !== undefined || (retries !== undefined && numberIn(retries) > 0);
+  return retries !== undefined && numberIn(retries) > 0;
 }
+
+/** Whether a worker has published the message as the next attempt at a job. */
+export const isPublishedRetry = ({ messageId = '', headers }: BasicProperties): boolean =>
+  retryNumberOf(messageId) !== undefined || isCeleryRetry(headers);
 
 /** Like `isPublishedRetry`, for encoded properties. It decodes them only if a quick check of the bytes cannot decide. */
 export const isEncodedRetry = (properties: Uint8Array): boolean =>

@@ -94,26 +94,6 @@ it('names users whose AMQP clients publish to durable queues without confirms, a
   expect(await told()).toMatchObject([{ text: expect.stringContaining('user hasty publishes to queue 3---') }]);
 });
 
-it("names a queue that deduplicates Celery's tasks by their id, until it is deleted", async () => {
-  const told = async () => (await statusFor('guest:guest')).concerns.filter(({ text }) => text.includes("Celery's"));
-  const channel = channels[1]!;
-  const task = { task: 'shop.charge', id: '4711' };
-  for (const [queue, header, headers] of [
-    ['by-id', 'id', task],
-    ['by-message-id', 'message-id', task],
-    ['no-tasks', 'id', { id: '4711' }],
-  ] as const) {
-    await channel.assertQueue(queue, {
-      arguments: { 'x-message-deduplication': true, 'x-deduplication-header': header },
-    });
-    channel.sendToQueue(queue, Buffer.from('[]'), { headers });
-  }
-  await channel.waitForConfirms();
-  expect(await told()).toMatchObject([{ text: expect.stringContaining('queue by-id deduplicates') }]);
-  for (const queue of ['by-id', 'by-message-id', 'no-tasks']) await channel.deleteQueue(queue);
-  await expect.poll(told).toEqual([]);
-});
-
 it('names a worker that should have a lease and has none, with the reason', async () => {
   const told = async () => (await statusFor('guest:guest')).concerns.filter(({ text }) => text.includes('no lease'));
   const channel = channels[1]!;

@@ -1,10 +1,3 @@
-import { TASK_ID } from '../../message/job-name.ts';
-import { keepsLast, type QueueConfig } from '../../queue/commands/queue-config.ts';
-
-/** Whether a queue takes the retry of a Celery task for a duplicate. */
-export const dropsRetries = (config: Pick<QueueConfig, 'deduplication' | 'groupHeader'>): boolean =>
-  config.deduplication?.header === TASK_ID && !keepsLast(config);
-
 /**
  * Whether this is an exchange for Celery's events, or for its remote control and the replies. Workers publish there whether or not a
  * program listens.

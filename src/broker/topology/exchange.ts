@@ -1,4 +1,4 @@
-import type { GroupId, QueueId } from '../../lib/ids.ts';
+import type { GroupId } from '../../lib/ids.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import {
   delayedExchangeType,
@@ -47,8 +47,6 @@ export class Exchange {
   readonly traffic: ExchangeTraffic = { published: 0, routed: 0, dropped: 0, returned: 0 };
   /** Undefined before the first loss on this node. */
   lost: LostMessages | undefined = undefined;
-  /** Queues that have got Celery's tasks from it on this node while they dropped their retries. Undefined: there was none. */
-  retryDroppers: Set<QueueId> | undefined = undefined;
   readonly #alternates: Alternates;
   readonly #byKey = new Map<string, BindingRecord>();
   readonly #bindings: ExchangeBindings;

@@ -101,8 +101,10 @@ function withOriginInHeaders(known: JobOrigin, message: Arriving, plan: RoutePla
   if (isOnlyTracked && countsRetries(headers())) origin = { ...origin, mayBeRetry: true };
   if (mayHaveHeader(properties, ENCODED_DEATHS)) {
     const queues = deathQueuesIn(headers());
-    const run = textOf(headers()?.get(RUN_HEADER));
-    const sharesId = run !== undefined && run !== jobIdOf(messageIdOf(properties) ?? '');
+    const id = jobIdOf(messageIdOf(properties) ?? '');
+    const [run = id, key = id] = [RUN_HEADER, KEY_HEADER].map(name => textOf(headers()?.get(name)));
+    // With another key, the message is a new job that has inherited these headers.
+    const sharesId = run !== id && key === id;
     if (plan.route.some(({ name }) => queues.includes(name))) origin = { ...origin, isDeadLetter: true, sharesId };
   }
   // A shovel or a script brings such a job. The window would drop it, because earlier jobs have had the same id.

@@ -1,6 +1,7 @@
 import { digestOf } from '../../../lib/digest.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { ID_HEADER } from '../../../message/job-key.ts';
+import { isCeleryTask, TASK_ID } from '../../../message/job-name.ts';
 import { type JobFields, TRACKED_ID } from '../../../message/message-block.ts';
 import { withOwnId } from '../../../message/own-id.ts';
 import { decodeProperties, messageIdOf } from '../../../message/properties.ts';
@@ -26,7 +27,9 @@ export function withKeyApart(
   if (!(isKeyed ? plan.idHeaders.includes(TRACKED_ID) : origin?.isFixedRun && plan.hasJobIds)) return undefined;
   const known = decodeProperties(properties);
   const key = known?.messageId;
-  const own = key ? withOwnId(known, ownId, key, [ID_HEADER, ...plan.idHeaders]) : undefined;
+  // Celery names its retries and its result after the task id. If that stayed the key, the retries of the next job would be duplicates.
+  const idHeaders = [ID_HEADER, ...plan.idHeaders, ...(isCeleryTask(known?.headers) ? [TASK_ID] : [])];
+  const own = key ? withOwnId(known, ownId, key, idHeaders) : undefined;
   if (own === undefined) return undefined;
   return {
     properties: own,

@@ -4,6 +4,7 @@ import { BARRIER_HEADER } from '../../../message/batch.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { type MessageGroup, type PublishId, TRACKED_ID } from '../../../message/message-block.ts';
 import { messageIdOf, trackedIdOf } from '../../../message/properties.ts';
+import { isCeleryRetry } from '../../../message/published-retry.ts';
 import { groupNumber } from '../../../queue/commands/group-number.ts';
 import { ID_HEADERS_MAX, PUBLISH_IDS_MAX } from '../../../queue/commands/limits.ts';
 import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
@@ -64,7 +65,8 @@ const idIn = (
 
 /**
  * The ids of a message in these headers. Undefined if it has none. `retryId`: the message id of a published retry. It takes the place of
- * each deduplication id, because a retry has the headers of the failed attempt, and would be dropped as its duplicate.
+ * each deduplication id, because a retry has the headers of the failed attempt, and would be dropped as its duplicate. Without
+ * it, a retry of Celery has no id in its headers: its number is none either, because that comes again after a redrive.
  */
 export function publishIdsOf(
   message: Pick<Routable, 'headers'>,
@@ -78,6 +80,8 @@ export function publishIdsOf(
     const id = header === TRACKED_ID ? trackedIdOf(properties) : idIn(message, properties, header);
     const given = typeof id === 'string' ? id : id && contentOf(id);
     if (given === undefined) continue;
+    const isInherited = header !== TRACKED_ID && header !== MESSAGE_ID && isCeleryRetry(message.headers());
+    if (isInherited && retryId === undefined) continue;
     const content = header === TRACKED_ID ? given : (retryId ?? given);
     // A job is usually tracked and deduplicated by the same id.
     if (last?.content !== content) last = { content, digest: digestOf(content) };

@@ -1,16 +1,13 @@
 /** Counts the publishes of a session for operators, and finds those that `warren status` reports. No confirm depends on this file. */
 
-import { isCeleryTask } from '../../../message/job-name.ts';
 import { isFaultAnnouncement } from '../../../message/masstransit.ts';
-import type { MessageFields } from '../../../message/message-block.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { Publish } from '../../port/broker.ts';
 import { DEFAULT_EXCHANGE } from '../../port/names.ts';
-import { dropsRetries, isCeleryBroadcast } from '../../topology/celery.ts';
+import { isCeleryBroadcast } from '../../topology/celery.ts';
 import { LostMessages } from '../../topology/lost-messages.ts';
 import type { Traffic } from '../listing/traffic.ts';
 import type { PublishListener, SessionPublisherOptions } from './session-publisher.ts';
-import type { RoutePlan } from './targets.ts';
 
 /** The prefix of the broker's own exchanges, whose messages need no receiver. */
 const OWN_EXCHANGES = 'amq.rabbitmq.';
@@ -50,18 +47,5 @@ export class PublishStatistics implements PublishListener {
     traffic.lost++;
     source.lost ??= new LostMessages();
     source.lost.add(routingKey, this.#options.wallMs());
-  }
-
-  /** For a Celery task, remembers the queues that would drop its retries, and forgets those that were deleted. */
-  sending(publish: Publish, message: MessageFields, plan: RoutePlan): void {
-    if (!plan.dropsRetries || message.isMoved || !isCeleryTask(publish.headers())) return;
-    const { topology, settings } = this.#gateway;
-    const source = topology.exchange(this.#options.vhost, publish.exchange);
-    if (source === undefined) return;
-    plan.dropsRetries = false;
-    const added = plan.route.filter(queue => dropsRetries(settings.of(queue)) && !source.retryDroppers?.has(queue.id));
-    if (added.length === 0) return;
-    const kept = [...(source.retryDroppers ?? [])].filter(id => !topology.isRemoved(id));
-    source.retryDroppers = new Set([...kept, ...added.map(({ id }) => id)]);
   }
 }
