@@ -55,7 +55,7 @@ class Workers(Scene):
 
     def test_a_publish_after_a_refused_one_is_confirmed(self):
         self.open()
-        self.stack.enter_context(worker(self.settings, processes=1))
+        self.stack.enter_context(worker({**self.settings, "send_seconds": 1}, processes=1))
         self.end_of(self.s("now").delay())
         administer("PUT", "permissions", self.vhost.name, self.vhost.user, body={**PERMISSIONS, "write": "celery"})
         app = self.stack.enter_context(Celery(set_as_current=False))
