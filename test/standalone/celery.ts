@@ -112,7 +112,7 @@ await runAcceptance('The package for Celery', async () => {
     });
   const programs = [
     ...(chosen.length > 0 ? chosen.map(one => [one]) : [[], ['without_broker']]),
-    ...(values.slow ? [['returned'], ['redriven'], ['workers'], ['connections']] : []),
+    ...(values.slow ? [['returned'], ['redriven'], ['plans'], ['workers'], ['connections']] : []),
   ];
   const installAndTest = async (name: string, python: string, source: string): Promise<Criterion[]> => {
     const criteria = [await install(name, python, source)];

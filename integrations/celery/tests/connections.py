@@ -162,6 +162,21 @@ class Workers(LeaseScene):
                 until("event", lambda results=results, is_told=is_told: is_told(results[-1]))
                 self.assertEqual([is_told(result) for result in results], [False, False, False, True, True])
 
+    def test_dropped_events_are_counted_and_logged(self):
+        """Each task has three events."""
+        for pool in "prefork", "gevent":
+            with self.subTest(pool=pool):
+                is_told, events = self.start_with_events(pool, more=["--without-heartbeat"], unsent_events_max=3)
+                events.refuses = True
+                events.cut()
+                until("loss", lambda: self.logged("connection for events"))
+                for _ in range(5):
+                    self.end_of(last := self.s("add", 1, 2).delay())
+                until("warning", lambda: self.logged("has more than 3 unsent events"))
+                events.refuses = False
+                self.assertIn("has dropped 12 events", until("count", lambda: self.logged("has dropped"))[0])
+                until("event", lambda last=last, is_told=is_told: is_told(last))
+
     def test_a_leased_task_sends_its_last_event(self):
         """Events are enabled as Flower does it. One task ends without a connection, and one after the reconnect."""
         for pool in "prefork", "threads":

@@ -43,6 +43,12 @@ def wait_when_ready(file, sender, **_):
     wait_for(file)
 
 
+def die_after_first_poll(file, sender, **_):
+    if sender == "celery.chord_unlock" and not lines(file):
+        note(file, "died")
+        os.kill(os.getpid(), signal.SIGKILL)
+
+
 def pause_in_next_outcome(file):
     """This process of the prefork pool writes half of its outcome, and the rest when a second file exists."""
     send = Connection._send
@@ -153,12 +159,16 @@ def make_app(settings):
         warren_celery.api.OUTAGE_SECONDS = settings["api_seconds"]
     if "silence_seconds" in settings:
         warren_celery.hung_nodes.SILENCE_SECONDS = settings["silence_seconds"]
+    if "unsent_events_max" in settings:
+        warren_celery.events.UNSENT_EVENTS_MAX = settings["unsent_events_max"]
     if "postpones_nothing" in settings:
         warren_celery.reasons.RETRY_AFTER = "x-ignored"
     if "frame_bytes_min" in settings:
         warren_celery.stack_traces.FRAME_BYTES_MIN = settings["frame_bytes_min"]
     if "waits_when_ready" in settings:
         signals.worker_ready.connect(partial(wait_when_ready, settings["waits_when_ready"]), weak=False)
+    if "dies_after_poll" in settings:
+        signals.after_task_publish.connect(partial(die_after_first_poll, settings["dies_after_poll"]), weak=False)
     app.conf.update({"task_queues": queues, "result_chord_retry_interval": 0.2, **settings})
     warren_celery.setup(app, leases=settings.get("leases"), stack_traces=settings.get("stack_traces", True))
 

@@ -18,6 +18,7 @@ _GUARDED = (
     "set_chord_size",
     "save_group",
     "ensure_chords_allowed",
+    "apply_chord",
     "chord_error_from_stack",
 )
 

@@ -16,8 +16,7 @@ from typing import Any
 
 from celery import Celery, signals, uuid
 
-from .chords import POLL
-
+POLL = "celery.chord_unlock"
 # The header that says how often tasks were replaced, by their ids. Tasks pass it on to those that they publish,
 # because the message that inherits an id may be the last one of a chain or chord.
 REPLACED = "warren_replaced"

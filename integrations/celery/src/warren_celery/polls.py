@@ -11,8 +11,8 @@ from celery import signals, states
 from kombu.utils.encoding import ensure_bytes
 
 from .api import WarrenError
-from .chords import BROKEN, FIRST_SECONDS, GROWING, IS_OVER, MEMBERS, PATIENCE_SECONDS, POLL, header_tasks
-from .ids import RESTARTED, header_of
+from .chords import BROKEN, FIRST_SECONDS, GROWING, IS_OVER, MEMBERS, PATIENCE_SECONDS, header_tasks
+from .ids import POLL, RESTARTED, header_of
 from .results import Results
 
 logger = logging.getLogger(__name__)

@@ -6,10 +6,10 @@ from celery import Celery, uuid
 from celery.backends.base import DisabledBackend
 
 from .attempts import prepare_retry, send_patiently
-from .chords import POLL
+from .chords import OWN_SEQUENCE
 from .confirms import SEQUENCE, publishing
 from .countdowns import deferring
-from .ids import RESTARTED, give_id, header_of, running_request
+from .ids import POLL, RESTARTED, give_id, header_of, running_request
 from .results import Results
 from .retries import count_free_attempts
 from .revoking import announce_if_revoked
@@ -35,6 +35,9 @@ def send_task(
     # The poll of a chord copies the headers of the body, and a replayed poll must send the body again.
     if name == POLL or (parent and header_of(parent, RESTARTED)):
         options["headers"].pop(SEQUENCE, None)
+    if name == POLL and OWN_SEQUENCE in (kwargs or ()):
+        kwargs = dict(kwargs)
+        options["headers"][SEQUENCE] = kwargs.pop(OWN_SEQUENCE)
     if options.get("retries"):
         prepare_retry(options["headers"])
     # The order matters: `count_free_attempts` corrects `options["retries"]`, from which `give_id` builds the message
