@@ -42,7 +42,8 @@ class End implements PeerLink {
   }
 
   send(lane: Lane, kind: number, group: number, payload: Uint8Array, more: readonly Uint8Array[] = []): void {
-    if (!this.isOpen || this.#place.life.isOver || this.#network.loses?.(kind, payload)) return;
+    if (!this.isOpen || this.#place.life.isOver) return;
+    if (this.#network.loses?.(kind, payload, { lane, to: this.peer.nodeName })) return;
     const bytes = new Uint8Array(payload.length + more.reduce((sum, piece) => sum + piece.length, 0));
     bytes.set(payload);
     let at = payload.length;
@@ -116,7 +117,7 @@ export class Network {
   /** Additional delays, by `keyOf` the two nodes. */
   readonly slowLinks = new Map<string, number>();
   /** Chooses frames that are lost. Only for frames that their senders repeat. */
-  loses: ((kind: number, payload: Uint8Array) => boolean) | undefined;
+  loses: ((kind: number, payload: Uint8Array, way: { lane: Lane; to: string }) => boolean) | undefined;
 
   constructor(world: World, random: Random) {
     this.world = world;
