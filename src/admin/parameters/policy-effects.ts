@@ -173,6 +173,7 @@ export const settingsBy = (
     hasPolicies: () => policies.length > 0,
     policiesOf: () => policies,
     get: key => parameters.get(key),
+    list: () => parameters.list(),
     jobSettings,
   });
 

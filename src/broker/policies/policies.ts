@@ -7,12 +7,13 @@ import { LONG_RETAINED_PREFIX, RETAINED_PREFIX, WILLS_PREFIX } from '../internal
 import type { ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
 import { ofBatchQueue } from './batch-queue-policies.ts';
 import { effectiveArguments, effectiveDefinition, type Matched, type SettingSource } from './effective-settings.ts';
-import { ofFailedQueue } from './failed-queue-policies.ts';
+import { deadLetterQueueOf, ofFailedQueue } from './failed-queue-policies.ts';
 import { isForBatches, jobSettingsFault, jobSettingsOf } from './job-settings.ts';
 import { type JsonObject, parseJson } from './json-value.ts';
 import { withKeptFailed } from './kept-failed-jobs.ts';
 import {
   ADDITIVE_POLICY,
+  JOB_SETTINGS,
   OPERATOR_POLICY,
   type Parameter,
   POLICY,
@@ -23,7 +24,7 @@ import type { ParametersView } from './parameters.ts';
 import type { Pattern } from './pattern.ts';
 import { type ApplyTo, checkPolicy, type Policy, parsePolicy, policyPattern } from './policy.ts';
 import { POLICY_KEYS } from './policy-keys.ts';
-import { hasFailedJobs, withQueueSettings } from './queue-settings.ts';
+import { failedJobsOf, withQueueSettings } from './queue-settings.ts';
 
 interface Compiled extends Policy {
   readonly matcher: Pattern;
@@ -36,12 +37,13 @@ interface VhostPolicies {
   readonly policies: readonly Compiled[];
   readonly additive: readonly Compiled[];
   readonly operatorPolicies: readonly Compiled[];
+  readonly byDeadLetterQueue: ReadonlyMap<string | undefined, readonly Compiled[]>;
 }
 
 /** The parameters, as far as they concern policies. */
 export type PolicyParameters = Pick<
   ParametersView,
-  'version' | 'clusterVersion' | 'hasPolicies' | 'policiesOf' | 'get' | 'jobSettings'
+  'version' | 'clusterVersion' | 'hasPolicies' | 'policiesOf' | 'get' | 'list' | 'jobSettings'
 >;
 
 /** The properties that policies depend on, which are also known of deleted queues. */
@@ -136,21 +138,42 @@ export class Policies {
     return stored === undefined || jobSettingsFault(stored) !== undefined ? undefined : (stored as JsonObject);
   }
 
-  /** Keeps the policies from deleting jobs, if the queue is a job queue or its `NAME.failed`. */
+  /** Keeps the policies from deleting jobs, if the queue is a job queue or has the failed jobs of one. */
   #sparingJobs({ vhost, name, arguments: declared }: PolicyTarget, matched: Matched): Matched {
     const parameters = this.#parameters;
     if (parameters.clusterVersion < VERSIONS.v2_0_0) return matched;
+    const isJobQueue = (queue: string): boolean => parameters.jobSettings({ vhost, name: queue }) !== undefined;
     const source = queueOfFailed(name);
-    if (source !== undefined) {
-      const own = parameters.get({ vhost, component: QUEUE_SETTINGS, name });
-      if (parameters.jobSettings({ vhost, name: source }) !== undefined || hasFailedJobs(own)) {
-        const spared = ofFailedQueue(matched, declared, policy => (policy as Compiled).matcher.matches(source));
-        const hasOwnLength = declared.has('x-max-length') || declared.has('x-max-length-bytes');
-        return withKeptFailed(spared, this.#jobSettings({ vhost, name: source }) ?? {}, hasOwnLength);
-      }
+    const sources = [
+      source !== undefined && isJobQueue(source) ? source : [],
+      failedJobsOf(parameters.get({ vhost, component: QUEUE_SETTINGS, name })) ?? [],
+      isJobQueue(name) ? [] : this.#sendersTo(vhost, name).filter(isJobQueue),
+    ].flat();
+    if (sources.length > 0) {
+      const spared = ofFailedQueue(matched, declared, policy =>
+        sources.some(one => (policy as Compiled).matcher.matches(one)),
+      );
+      const hasOwnLength = declared.has('x-max-length') || declared.has('x-max-length-bytes');
+      const settings = source === undefined ? undefined : this.#jobSettings({ vhost, name: source });
+      return withKeptFailed(spared, settings ?? {}, hasOwnLength);
     }
-    if (parameters.jobSettings({ vhost, name }) === undefined) return matched;
+    if (!isJobQueue(name)) return matched;
     return { ...(isForBatches(declared) ? ofBatchQueue(matched) : matched), holdsJobs: true };
+  }
+
+  /** The queues with job settings whose dead letters a policy may send to this queue. */
+  #sendersTo(vhost: string, name: string): string[] {
+    const sending = this.#parameters.hasPolicies(vhost) ? this.#compile(vhost).byDeadLetterQueue.get(name) : undefined;
+    if (sending === undefined) return [];
+    const jobQueues = this.#parameters.list().filter(one => one.vhost === vhost && one.component === JOB_SETTINGS);
+    return jobQueues.map(one => one.name).filter(queue => sending.some(({ matcher }) => matcher.matches(queue)));
+  }
+
+  /** The queues to which policies may send the dead letters of this queue through the default exchange. */
+  deadLetterQueuesOf({ vhost, name }: Pick<PolicyTarget, 'vhost' | 'name'>): string[] {
+    return [...this.#compile(vhost).byDeadLetterQueue].flatMap(([queue, sending]) =>
+      queue !== undefined && sending.some(({ matcher }) => matcher.matches(name)) ? queue : [],
+    );
   }
 
   ofExchange({ vhost, name }: ExchangeRecord): Matched {
@@ -196,11 +219,10 @@ export class Policies {
         .filter(parameter => parameter.component === component)
         .flatMap(parameter => compile(parsePolicy(parameter)) ?? [])
         .sort((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1));
-    const found = {
-      policies: compiled(POLICY),
-      additive: compiled(ADDITIVE_POLICY),
-      operatorPolicies: compiled(OPERATOR_POLICY),
-    };
+    const [policies, additive] = [compiled(POLICY), compiled(ADDITIVE_POLICY)];
+    const operatorPolicies = compiled(OPERATOR_POLICY);
+    const byDeadLetterQueue = Map.groupBy([...policies, ...additive, ...operatorPolicies], deadLetterQueueOf);
+    const found = { policies, additive, operatorPolicies, byDeadLetterQueue };
     this.#compiled.set(vhost, found);
     return found;
   }

@@ -7,12 +7,15 @@ import { argumentField, POLICY_KEYS } from './policy-keys.ts';
 /** The settings that operators can give to one queue by command. */
 const KEYS = ['group-concurrency', 'group-turns'];
 
-/** Marks a `NAME.failed` whose job queue was deleted. Its policies would otherwise begin to delete the failed jobs. */
+/** Marks the dead-letter queue of a deleted job queue with the name of that one. Its policies would otherwise begin to delete the failed jobs. */
 const FAILED_JOBS = 'failed-jobs';
-export const FAILED_JOBS_SETTINGS = JSON.stringify({ [FAILED_JOBS]: true });
+export const failedJobsSettings = (jobQueue: string): string => JSON.stringify({ [FAILED_JOBS]: jobQueue });
 
-export const hasFailedJobs = (parameter: Parameter | undefined): boolean =>
-  parameter !== undefined && queueSettingsOf(parameter)[FAILED_JOBS] === true;
+/** The deleted job queue whose failed jobs the queue with these settings has. */
+export function failedJobsOf(parameter: Parameter | undefined): string | undefined {
+  const name = parameter && queueSettingsOf(parameter)[FAILED_JOBS];
+  return typeof name === 'string' ? name : undefined;
+}
 
 export const queueSettingsOf = ({ value }: Pick<Parameter, 'value'>): JsonObject => {
   const found = parseJson(value);
@@ -22,7 +25,7 @@ export const queueSettingsOf = ({ value }: Pick<Parameter, 'value'>): JsonObject
 /** Returns what is wrong with the value of such a parameter. */
 export function queueSettingsFault(parameter: Pick<Parameter, 'value'>): string | undefined {
   for (const [key, value] of Object.entries(queueSettingsOf(parameter))) {
-    if (key === FAILED_JOBS && value === true) continue;
+    if (key === FAILED_JOBS && typeof value === 'string') continue;
     if (!KEYS.includes(key))
       return `'${key}' is not a setting of a single queue; the settings are ${KEYS.join(' and ')}`;
     const { accepts, refusal } = POLICY_KEYS.get(key)!;

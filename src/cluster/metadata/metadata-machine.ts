@@ -7,7 +7,7 @@ import { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import type { ParameterCommand } from '../../broker/policies/parameter-commands.ts';
 import { QUEUE_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import { Parameters, type ParametersView } from '../../broker/policies/parameters.ts';
-import { FAILED_JOBS_SETTINGS } from '../../broker/policies/queue-settings.ts';
+import { failedJobsSettings } from '../../broker/policies/queue-settings.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { DEFAULT_VHOST } from '../../broker/port/names.ts';
 import {
@@ -386,14 +386,21 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     this.#effects.policiesChanged = true;
   }
 
-  /** The `NAME.failed` of a deleted job queue still has failed jobs, and is marked so. */
+  /** The dead-letter queues of a deleted job queue still have failed jobs, and are marked so. */
   #removeSettings(queue: QueueRecord): void {
     const { parameters, topology, version } = this.#state;
     const wasJobQueue = parameters.jobSettings(queue) !== undefined;
     parameters.queueRemoved(queue);
-    const [vhost, name] = [queue.vhost, failedQueueOf(queue.name)];
-    if (wasJobQueue && version >= VERSIONS.v2_0_0 && topology.queue(vhost, name) !== undefined)
-      parameters.apply({ kind: 'add-parameter', vhost, component: QUEUE_SETTINGS, name, value: FAILED_JOBS_SETTINGS });
+    if (!wasJobQueue || version < VERSIONS.v2_0_0) return;
+    const [vhost, value] = [queue.vhost, failedJobsSettings(queue.name)];
+    const others = this.settings.policies.deadLetterQueuesOf(queue);
+    for (const name of [
+      failedQueueOf(queue.name),
+      ...others.filter(name => !parameters.jobSettings({ vhost, name })),
+    ]) {
+      if (topology.queue(vhost, name) !== undefined)
+        parameters.apply({ kind: 'add-parameter', vhost, component: QUEUE_SETTINGS, name, value });
+    }
   }
 
   #beforeTopologyChange(change: TopologyChange): void {

@@ -111,3 +111,33 @@ describe('a pattern that matches a job queue', () => {
     expect(marks()).toEqual([]);
   });
 });
+
+describe('a queue to which a policy sends the failed jobs', () => {
+  const TO_PLAIN = { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'reports.plain' };
+  const KEPT = { length: undefined, messageTtlMs: undefined, expiresMs: undefined };
+
+  it('is spared like NAME.failed, also after the job queue was deleted', () => {
+    const { log, set, queue, configOf } = cluster();
+    set('^reports', REMOVING);
+    set('^reports$', TO_PLAIN, 'additive_policy');
+    expect(configOf('reports.plain')).toMatchObject(KEPT);
+    log.run(removeQueue(queue('reports').id));
+    expect(restoredFrom(log.machine).settings.of(queue('reports.plain'))).toMatchObject(KEPT);
+    const marks = log.machine.parameters.list().filter(({ component }) => component === 'queue-settings');
+    expect(marks.map(queueSettingsFault)).toEqual([undefined, undefined]);
+    set('plain$', { 'message-ttl': 5 }, 'additive_policy');
+    expect(configOf('reports.plain').messageTtlMs).toBe(5);
+  });
+
+  it('is spared from the moment at which the source becomes a job queue, in settings that the shards take for newer', () => {
+    const { log, set, configOf } = cluster();
+    set('^reports\\.', { ...REMOVING, ...TO_PLAIN }, 'additive_policy');
+    const before = configOf('reports.plain');
+    expect(before.messageTtlMs).toBe(1);
+    log.run(declareQueue({ ...queueNamed('reports.daily', { durable: true }), preferredShard: undefined }));
+    const key = { vhost: '/', component: 'job-settings', name: 'reports.daily' };
+    log.run(changeParameter({ kind: 'set-parameter', ...key, value: '{}' }));
+    expect(configOf('reports.plain')).toMatchObject(KEPT);
+    expect(configOf('reports.plain').revision).toBeGreaterThan(before.revision!);
+  });
+});
