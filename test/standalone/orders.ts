@@ -22,7 +22,7 @@ import { delay } from '../harness/waiting.ts';
  *   npm run long -- orders [--install] [--seed 1] [--orders 2000] [--setup celery,redis] [--event PATTERN] [--calm] [--python PATH]
  *
  * The setup `keys` plays ten jobs with keys for each order instead (`keyed-orders.ts`), always with this checkout's client.
- * The setup `batches` plays a batch or a row of bookings for every fourth order (`batch-orders.ts`), likewise.
+ * The setup `batches` plays a batch or a row of bookings for every fourth order (`batch-orders.ts`), likewise, on nodes of its own with standbys.
  * The seed determines the orders, but not their timing. `--calm`: without deploys and kills. `--python`: one with another Celery.
  * `BROKER_PROGRAM` names `bin/warren.js` of
  * another checkout, whose clients are used, too.
@@ -96,7 +96,6 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
   const python = values.python ?? providePython();
   const count = Math.ceil(Number(values.orders) / Math.max(1, setups.length));
   let keyed: Criterion[] = [];
-  let batches: Criterion[] = [];
   const bank = new Bank();
   const port = await bank.open();
   const broken: string[] = [];
@@ -141,13 +140,6 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
         10 * Number(values.orders),
         values.calm,
       );
-    if (isChosen('batches'))
-      batches = await playBatchOrders(
-        cluster,
-        new SeededRandom(Number(values.seed)),
-        Math.ceil(Number(values.orders) / 4) + 1,
-        values.calm,
-      );
     const { causes, unexplained } = bank.runs.judge();
     progress(`second runs: ${JSON.stringify(causes)}`);
     for (const text of unexplained) report('twice', text);
@@ -155,6 +147,10 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
     if (broken.length > 0) progress(`logs: ${cluster.keepDirectory()}`);
     await cluster.stop();
   }
+  const batchCount = Math.ceil(Number(values.orders) / 4) + 1;
+  const batches = isChosen('batches')
+    ? await playBatchOrders(new SeededRandom(Number(values.seed)), batchCount, values.calm)
+    : [];
   const promises = Object.entries(PROMISES).map(([key, name]) => none(name, broken.filter(one => one === key).length));
   return [
     note('orders', count * setups.length),
