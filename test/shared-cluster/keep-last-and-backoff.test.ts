@@ -61,10 +61,15 @@ it.concurrent('a cancellation by the key takes the running job and its follower'
     .toEqual(['cancelled', 'cancelled']);
 });
 
-it.concurrent('keepLast needs a key, and a queue without groups', async ({ expect }) => {
+it.concurrent('keepLast needs a key, and keeps the order of a group', async ({ expect }) => {
   const jobs = await warren.jobs('grouped-last', { groupHeader: 'customer' });
   await expect(jobs.publish(1, { keepLast: true })).rejects.toThrow("needs a 'key'");
-  await expect(jobs.publish(1, { ...LAST, group: 'a' })).rejects.toThrow("without 'groupHeader'");
+  const first = await jobs.publish('old', { ...LAST, group: 'a' });
+  await jobs.publish('other', { group: 'a' });
+  await jobs.publish('new', { ...LAST, group: 'a' });
+  const seen: unknown[] = [];
+  await using _ = jobs.work(data => seen.push(data));
+  expect([await first.result(), seen]).toEqual([2, ['other', 'new']]);
 });
 
 it.concurrent.for([true, false])(

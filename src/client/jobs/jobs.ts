@@ -55,7 +55,7 @@ export interface JobOptions extends Pick<PublishOptions, 'headers' | 'signal'>, 
   readonly key?: string;
   /**
    * If true, a job with a `key` is never dropped. It replaces the waiting or delayed job with that key, or starts when the running one has
-   * ended, so the newest data always runs. The queue must not have a `groupHeader`. Default: false.
+   * ended, so the newest data always runs. Default: false.
    */
   readonly keepLast?: boolean;
   /** The kind of job, which handlers find in `job.name`, and which operators see and search. */
@@ -270,8 +270,6 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     const isKeyed = key !== undefined;
     if (isKeyed && given.id !== undefined) throw invalid('a job has either an id or a key');
     if (keepLast && !isKeyed) throw invalid("'keepLast' needs a 'key'");
-    if (keepLast && this.#arguments['x-group-header'] !== undefined)
-      throw invalid("'keepLast' needs a queue without 'groupHeader'");
     const headers = this.#headersOf(given);
     const { name } = this.queue;
     let isDuplicate = false;

@@ -78,10 +78,13 @@ export class QueuedIds implements IdStore {
     this.add(id, to);
   }
 
-  /** Called when a message has been copied to the position `to`. It must neither follow another one nor have a follower. */
+  /** Called when a message has been copied to the position `to`. It must not have a follower. */
   move(from: ReferenceChunk, slot: number, to: number): void {
     const id = from.storage!.idOf(slot, this.#column);
-    if (id !== undefined) this.#table.set(id, to);
+    if (id === undefined) return;
+    this.#table.set(id, to);
+    const earlier = this.#followed.get(from.positionAt(slot));
+    if (this.#followed.delete(from.positionAt(slot))) this.#followed.set(to, earlier!);
   }
 
   /** Whether a consumer has an earlier message with the same id. */

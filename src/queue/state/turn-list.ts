@@ -48,9 +48,13 @@ export class TurnList extends GroupedList {
   regroupFrom = NO_MESSAGE;
   #turns = new Map<number, MessageGroupTurn>();
 
-  constructor(queue: QueueId, config: QueueConfig) {
+  /** A job that waits for a running one with its key is passed over, as a delayed one is. */
+  readonly #isFollower: (position: number) => boolean;
+
+  constructor(queue: QueueId, config: QueueConfig, isFollower: (position: number) => boolean) {
     const places = { isReady: (at: number) => this.isReady(at), turnAt: (at: number) => this.turnAt(at) };
     super(queue, config, config.fairTurns ? new ReadyByTurn(places) : undefined);
+    this.#isFollower = isFollower;
     this.hasTurns = hasTurns(config);
     this.isFair = config.fairTurns === true;
   }
@@ -247,7 +251,7 @@ export class TurnList extends GroupedList {
   }
 
   #isWaiting(position: number): boolean {
-    if (!this.#isInLine(position)) return false;
+    if (!this.#isInLine(position) || this.#isFollower(position)) return false;
     const { storage, slot } = this.#slotOf(position);
     const state = storage.states[slot];
     return state === ReferenceState.ready || state! >= ReferenceState.behind;

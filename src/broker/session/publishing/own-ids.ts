@@ -5,7 +5,7 @@ import { isCeleryTask, TASK_ID } from '../../../message/job-name.ts';
 import { type JobFields, TRACKED_ID } from '../../../message/message-block.ts';
 import { withOwnId } from '../../../message/own-id.ts';
 import { decodeProperties, messageIdOf } from '../../../message/properties.ts';
-import { takesKeepLast } from '../../../queue/commands/keep-last.ts';
+import { hasJobIds } from '../../../queue/commands/queue-config.ts';
 import type { Publish } from '../../port/broker.ts';
 import { type BrokerError, notBeforeUpgrade } from '../../port/broker-error.ts';
 import type { RoutePlan } from './targets.ts';
@@ -50,6 +50,6 @@ export function checkKeepLast(
 ): BrokerError | undefined {
   if (version < VERSIONS.v2_0_0) return notBeforeUpgrade('keepLast is');
   if (!isKeyed || !messageIdOf(properties)) return { code: 'invalid', text: 'keepLast needs a key' };
-  if (targets.every(({ configs }) => configs.every(takesKeepLast))) return undefined;
-  return { code: 'invalid', text: 'keepLast needs a job queue without message groups' };
+  if (targets.every(({ configs }) => configs.every(hasJobIds))) return undefined;
+  return { code: 'invalid', text: 'keepLast needs a job queue with one partition' };
 }

@@ -1,4 +1,5 @@
 import { reached } from '../../../lib/reached.ts';
+import type { FailedAttempt } from '../../../message/failure-reason.ts';
 import { replacedBy } from '../../../message/job-key.ts';
 import { keepsLast } from '../../commands/queue-config.ts';
 import { NEVER } from '../../commands/shard-time.ts';
@@ -10,6 +11,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { releaseReference } from '../leaving/drop-reference.ts';
 import { listAllExpiries } from '../leaving/expiry-tracking.ts';
+import { removeReady } from '../leaving/give-up.ts';
 import { claimKeyHolder, keepsLastJob } from '../remembering/job-keys.ts';
 import { trackEnd } from '../remembering/tracking.ts';
 import { wake } from '../waiting/delayed-messages.ts';
@@ -23,10 +25,12 @@ import { countDuplicate, idOf } from './deduplication.ts';
  * | --- | --- |
  * | waits or is delayed, also as a follower | replaces it, and takes its position, so that frequent changes cannot starve it |
  * | is with a consumer | is its follower (`QueuedIds`): it waits until that one has left, and runs instead of its retry |
+ *
+ * In a queue with message groups, positions are the order of a group. So the new job goes to the end, and the one that it replaces leaves.
  */
 
 /** The position of the waiting message that the arriving one replaces; `NOT_FOUND`: there is none. */
-export function findReplaced(state: ShardState, queue: QueueState): number {
+function findReplaced(state: ShardState, queue: QueueState): number {
   const position = keepsLastJob(state, queue) ? claimKeyHolder(state, queue) : findSameId(state, queue);
   if (position === NOT_FOUND) return NOT_FOUND;
   const chunk = queue.messages.chunkOfHeld(position);
@@ -38,17 +42,31 @@ function findSameId(state: ShardState, { config, queuedIds }: QueueState): numbe
   return id === undefined ? NOT_FOUND : queuedIds!.find(id);
 }
 
+/** The position that the arriving message takes, because it replaces the message there; `NOT_FOUND`: it needs a new one. */
+export function replaceWaiting(state: ShardState, queue: QueueState): number {
+  const position = findReplaced(state, queue);
+  if (position === NOT_FOUND) return NOT_FOUND;
+  if (queue.messages.isAside(position)) wake(state, queue, position);
+  const successor = keepsLastJob(state, queue)
+    ? { worker: '', reason: replacedBy(state.arriving.key!.jobId) }
+    : undefined;
+  if (successor !== undefined && queue.grouped !== undefined) {
+    removeReady(state, queue, position, 'replaced', successor);
+    return NOT_FOUND;
+  }
+  replace(state, queue, position, successor);
+  return position;
+}
+
 /** Puts the arriving message in the place of the one at `position`, as a ready message. */
-export function replace(state: ShardState, queue: QueueState, position: number): void {
+function replace(state: ShardState, queue: QueueState, position: number, successor: FailedAttempt | undefined): void {
   reached('shard.waiting-message-replaced');
   const { messages } = queue;
   const { arriving } = state;
-  if (messages.isAside(position)) wake(state, queue, position);
   const chunk = messages.chunkOfHeld(position);
   state.tracker.touch(chunk);
   const slot = chunk.slotOf(position);
   const { tracked, times } = chunk.storage!;
-  const successor = keepsLastJob(state, queue) ? { worker: '', reason: replacedBy(arriving.key!.jobId) } : undefined;
   if (tracked !== undefined) trackEnd(state, queue, chunk, slot, 'replaced', successor);
   if (times !== undefined || arriving.timeMs !== NEVER) listAllExpiries(state, queue);
   messages.readyBytes += arriving.length - arriving.uncountedBytes - chunk.storage!.sizeAt(slot);

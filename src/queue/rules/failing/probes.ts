@@ -81,13 +81,14 @@ const isOffered = (state: number | undefined): boolean =>
  * Whether the message waits only because earlier ones of its group, which have been tried, are offered its free places. If these are invalid,
  * no other probe could close the circuit.
  */
-function mayPass({ turns, messages, config, queuedIds }: QueueState, chunk: ReferenceChunk, i: number): boolean {
+function mayPass(queue: QueueState, chunk: ReferenceChunk, i: number): boolean {
+  const { turns, messages, config } = queue;
   const turn = config.groupConcurrency === undefined ? undefined : turns!.turnWith(chunk, i);
   const position = chunk.positionAt(i);
   if (
     turn?.offered[0] === undefined ||
     position < turn.offered[0] ||
-    queuedIds?.isFollower(position) ||
+    queue.isFollower(position) ||
     !turns!.isOpen(turn, position)
   )
     return false;

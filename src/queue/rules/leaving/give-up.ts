@@ -94,15 +94,16 @@ export function countRemoved(state: ShardState, queue: QueueState, isCancelled: 
   state.totalsOf(queue)[isCancelled && state.version >= VERSIONS.cancelledTotals ? 'cancelled' : 'purged']++;
 }
 
-/** Removes a ready message from any position, without dead-lettering it. */
+/** Removes a ready message from any position, without dead-lettering it. `successor` names the job that replaces it. */
 export function removeReady(
   state: ShardState,
   queue: QueueState,
   position: number,
-  how: 'purged' | 'cancelled' = 'purged',
+  how: 'purged' | 'cancelled' | 'replaced' = 'purged',
+  successor?: FailedAttempt,
 ): void {
   const chunk = leaveReady(state, queue, position);
-  if (chunk.storage!.tracked !== undefined) trackEnd(state, queue, chunk, chunk.slotOf(position), how);
+  if (chunk.storage!.tracked !== undefined) trackEnd(state, queue, chunk, chunk.slotOf(position), how, successor);
   dropReference(state, chunk, chunk.slotOf(position));
   if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
   countRemoved(state, queue, how === 'cancelled');

@@ -9,7 +9,7 @@ import { Tracking } from '../../state/tracking.ts';
 import { purge } from '../leaving/drop-reference.ts';
 import { restoreExpiries } from '../leaving/expiry-tracking.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
-import { takeTurnOf } from '../waiting/waiting.ts';
+import { endFollowing } from '../waiting/message-groups.ts';
 import { resultsConfig } from './results.ts';
 
 /** Begins or ends the tracking of messages, according to the settings of the queue. */
@@ -40,7 +40,7 @@ export function changeTracking(state: ShardState, queue: QueueState, before: Que
     chunk.storage.tracked = chunk.storage.keys = chunk.storage.keyedIds = undefined;
   }
   ({ living: tracking.living, keys: tracking.keys } = new Tracking(queue.id, queue.messages));
-  for (const position of followers) takeTurnOf(state, queue, position);
+  for (const position of followers) endFollowing(state, queue, position);
 }
 
 /** Results are remembered as long as the ends of their messages. */

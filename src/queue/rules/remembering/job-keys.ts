@@ -1,13 +1,13 @@
 import type { Digest } from '../../../lib/digest.ts';
 import { type JobAlias, trackedDigestIn } from '../../../message/message-block.ts';
-import { takesKeepLast } from '../../commands/keep-last.ts';
+import { hasJobIds } from '../../commands/queue-config.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
 import { keyedIdAt, setKeyedId } from '../../pages/key-columns.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { findSharedKey, sharedKeyOf } from '../earlier/earlier-job-ids.ts';
-import { takeTurnOf } from '../waiting/waiting.ts';
+import { endFollowing } from '../waiting/message-groups.ts';
 
 /**
  * Finds jobs by their keys. Each job has an id of its own, so no rule for states, results or cancellations knows of keys.
@@ -80,7 +80,7 @@ function dropKey(state: ShardState, queue: QueueState, chunk: ReferenceChunk, sl
   state.tracker.touch(chunk);
   const follower = queue.tracking!.keys.remove(chunk, slot);
   chunk.storage!.keys!.fill(0, slot * 3, slot * 3 + 3);
-  if (follower !== undefined) takeTurnOf(state, queue, follower);
+  if (follower !== undefined) endFollowing(state, queue, follower);
 }
 
 /** Called by a purge, which drops its references only in steps. Running jobs are retried again from now on, and hold their keys alone. */
@@ -90,7 +90,7 @@ export function forgetFollowers(state: ShardState, queue: QueueState): void {
 
 /** Whether the arriving job replaces or follows the one with its key. */
 export const keepsLastJob = ({ arriving }: ShardState, { config }: QueueState): boolean =>
-  arriving.keepsLast && arriving.key !== undefined && takesKeepLast(config);
+  arriving.keepsLast && arriving.key !== undefined && hasJobIds(config);
 
 /** The position of the last job in the queue with the arriving job's key, or `NOT_FOUND`. A job from before version 78 gets that key now. */
 export function claimKeyHolder(state: ShardState, queue: QueueState): number {

@@ -53,7 +53,7 @@ export function endDeferral(state: ShardState, queue: QueueState): void {
   const messageGroup = deferrals![slot] === NO_GROUP ? undefined : deferrals![slot];
   deferrals![slot] = WAS_DEFERRED;
   const isOver = (times?.[slot] ?? NEVER) <= state.timeMs;
-  // A message that waits for an earlier one with its id or key keeps its position.
+  // A message that waits for an earlier one with its id or key keeps its position, unless it joins a group.
   const mayBeDropped = queue.config.length?.overflow === 'drop-head' && !queue.isFollower(position);
   const isRetry = chunk.storage!.isRetry(slot);
   if ((messageGroup === undefined && !mayBeDropped) || isOver || queue.isSealed) messages.countAside(chunk, slot);

@@ -63,7 +63,7 @@ export function waitForTurn(state: ShardState, queue: QueueState, position: numb
   const { messages, turns } = queue;
   const chunk = messages.chunkOfHeld(position);
   const i = chunk.slotOf(position);
-  if (turns !== undefined && findTurn(state, queue, chunk, i)) return;
+  if (turns !== undefined && !queue.isFollower(position) && findTurn(state, queue, chunk, i)) return;
   if (turnMs(queue, chunk, i) <= state.timeMs || expireIfDue(state, queue, position, expiryMs)) return;
   messages.readyBytes -= chunk.storage!.sizeAt(i);
   waitBehindGroup(state, queue, chunk, i);

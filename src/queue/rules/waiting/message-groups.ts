@@ -4,7 +4,7 @@ import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { failureRulesOf } from '../failing/failure-rules.ts';
-import { joinTurn, leaveTurn } from './message-group-turns.ts';
+import { comeBackToMessageGroup, joinTurn, leaveTurn } from './message-group-turns.ts';
 import { takeTurnOf } from './waiting.ts';
 
 /** The group of the arriving message in this queue. */
@@ -41,6 +41,14 @@ export function leaveMessageGroup(state: ShardState, chunk: ReferenceChunk, i: n
   }
   const next = queue?.grouped?.leave(chunk, i);
   if (next !== undefined) takeTurnOf(state, queue!, next);
+}
+
+/** Called when the job at `position` no longer waits for a running one with its key. */
+export function endFollowing(state: ShardState, queue: QueueState, position: number): void {
+  const chunk = queue.messages.chunkOfHeld(position);
+  const slot = chunk.slotOf(position);
+  if (queue.turns === undefined || chunk.storage!.messageGroupOf(slot) === 0) takeTurnOf(state, queue, position);
+  else comeBackToMessageGroup(state, queue, chunk, slot, false);
 }
 
 /** Called after a purge: only messages that consumers have are left of each group. Consumers may have taken them in any order. */

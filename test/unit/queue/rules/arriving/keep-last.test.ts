@@ -139,6 +139,32 @@ describe.each([false, true])('keepLast (restored after each step: %s)', isRestor
     expect([statusOf('other')?.state, statusOf('b')?.state]).toEqual(['expired', 'waiting']);
   });
 
+  const GROUPS = { groupHeader: 'customer' };
+  const inGroup = (number: number) => ({ messageGroups: [{ header: 'customer', number }] });
+
+  it('lets the other jobs of a parallel group pass a follower', () => {
+    const { run } = jobQueue(isRestored, { ...GROUPS, groupConcurrency: 2 });
+    expect(run(consume(1), last('a', inGroup(1)))).toEqual(['a']);
+    expect([run(last('b', inGroup(1))), run(plain('other', inGroup(1)))]).toEqual([[], ['other']]);
+    expect([run(end(Settlement.settle, 2)), run(end(Settlement.settle, 1))]).toEqual([[], ['b']]);
+  });
+
+  it('keeps the order of a group behind a follower, whose key runs in another group', () => {
+    const { run } = jobQueue(isRestored, GROUPS);
+    run(consume(1), last('a', inGroup(1)));
+    expect(run(last('b', inGroup(2)), plain('other', inGroup(2)))).toEqual([]);
+    expect([run(end(Settlement.settle, 1)), run(end(Settlement.settle, 2))]).toEqual([['b'], ['other']]);
+  });
+
+  it('replaces a job on hold, and one that fails for good while its follower waits', () => {
+    const { run, statusOf } = jobQueue(isRestored, { ...GROUPS, holdsFailed: true });
+    run(consume(1), last('a', inGroup(1)));
+    run(end(Settlement.discard, 1));
+    expect([statusOf('a')?.state, run(last('b', inGroup(1)))]).toEqual(['on_hold', ['b']]);
+    expect([run(last('c', inGroup(1))), run(end(Settlement.discard, 2))]).toEqual([[], ['c']]);
+    expect([statusOf('a'), statusOf('b')]).toMatchObject([replacedBy('b'), replacedBy('c')]);
+  });
+
   it.each([false, true])('respects a job of 1.1.0, whose key is its id (running: %s)', isRunning => {
     const { run } = jobQueue(isRestored, {}, OLDEST_VERSION);
     run(plain('old', { isKeyed: true }, 'k'), ...(isRunning ? [consume(1)] : []));
