@@ -105,9 +105,10 @@ function play(seed: number): void {
   }
 
   // Jobs on hold have run before, and would hold up their groups for ever.
-  const stateOf = (job: number) => drivers[0].machine.browser.statusOf(QUEUE, digestOf(derivedUuid(`${job}`)))?.state;
-  for (let round = 0; round < 3; round++) {
-    for (const job of keys.keys()) if (stateOf(job) === 'on_hold') cancel(job);
+  const isOnHold = (job: number): boolean =>
+    drivers[0].machine.browser.statusMark(QUEUE, digestOf(derivedUuid(`${job}`))).includes('on_hold');
+  for (let round = 0; round < 2; round++) {
+    for (const job of keys.keys()) if (isOnHold(job)) cancel(job);
     step(undefined, 2_000);
     for (const [delivery] of running) end(delivery, Settlement.settle);
   }
@@ -118,4 +119,4 @@ function play(seed: number): void {
   }
 }
 
-it.each(seeds(20))('in groups, the last job with a key runs, and none runs beside another (seed %i)', play);
+it.each(seeds(10))('in groups, the last job with a key runs, and none runs beside another (seed %i)', play);

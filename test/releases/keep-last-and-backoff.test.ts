@@ -2,15 +2,22 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { connect, RetryError } from '../../src/client/client.ts';
+import { connect, type JobsOptions, RetryError } from '../../src/client/client.ts';
 import { buildCommit, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { runHere } from '../harness/nodes/run-warren.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 
 const NODE = 'warren-0';
 const LAST = { key: 'page', keepLast: true };
+const NEW_SETTINGS: readonly JobsOptions[] = [
+  { batches: true },
+  { groupHeader: 'customer', onFailure: 'hold' },
+  { keepFailed: '7D' },
+  { keepFailedMax: 10 },
+  { keepDone: '1D' },
+];
 
-it('rejects keepLast and reports pausesQueue until the upgrade is finished, and then follows both', async () => {
+it('rejects keepLast and the new settings, and reports pausesQueue, until the upgrade is finished', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'warren-builds-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   let program = buildCommit(directory, PREVIOUS_RELEASE);
@@ -26,20 +33,26 @@ it('rejects keepLast and reports pausesQueue until the upgrade is finished, and 
     const job = await calls.publish({});
     await expect.poll(() => job.status()).toMatchObject({ state: 'delayed' });
   };
+  const declareAll = async (): Promise<string[]> => {
+    const ends = await Promise.allSettled(NEW_SETTINGS.map((settings, i) => warren.jobs(`new-${i}`, settings)));
+    return [...new Set(ends.map(({ status }) => status))];
+  };
   const refusals = (): number => codes.filter(code => code === 'NOT_IMPLEMENTED').length;
 
   await index.publish('old', { key: LAST.key });
   await expect(index.publish('new', LAST)).rejects.toMatchObject({ code: 'NOT_IMPLEMENTED' });
   await call();
+  expect(await declareAll()).toEqual(['rejected']);
   await cluster.stopNode(NODE, 'SIGTERM');
   program = PROGRAM;
   cluster.startNode(NODE);
   await expect(index.publish('new', LAST)).rejects.toMatchObject({ code: 'NOT_IMPLEMENTED' });
   await call();
-  expect(refusals()).toBe(2);
+  expect([refusals(), await declareAll()]).toEqual([2, ['rejected']]);
 
   const command = (...words: string[]) => runHere([...words, '--address', address]);
   expect(await command('cluster', 'finish-upgrade')).toMatchObject({ code: 0 });
+  expect(await declareAll()).toEqual(['fulfilled']);
   await index.publish('new', LAST);
   expect(await Array.fromAsync(index.list({ state: 'waiting' }), job => job.data)).toEqual(['new']);
   await call();
