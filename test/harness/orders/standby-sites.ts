@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { listedStandbys } from '../../../src/cli/commands/cluster/standby.ts';
+import { withHttpPort } from '../nodes/load-balancer.ts';
 import { PROGRAM, ServerCluster } from '../nodes/warren-cluster.ts';
 import { eventually } from '../waiting.ts';
 
@@ -15,7 +16,7 @@ export class StandbySites {
   #standby = '';
 
   static async start(): Promise<StandbySites> {
-    return new StandbySites(await ServerCluster.start({ nodesMax: 5 }));
+    return new StandbySites(await ServerCluster.start({ nodesMax: 5, configuration: withHttpPort }));
   }
 
   private constructor(cluster: ServerCluster) {
