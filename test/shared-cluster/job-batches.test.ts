@@ -7,6 +7,7 @@ import {
   type Warren,
   type WarrenError,
 } from '../../src/client/client.ts';
+import { recordIdOf } from '../../src/message/batch.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
@@ -159,6 +160,20 @@ it.concurrent.for([
   expect(await parent.batch()).toEqual({ done: 0, failed: 0, total: 30 });
   await parent.cancel();
   expect(await parts.counts()).toMatchObject({ waiting: 0, failed: 0 });
+});
+
+it.concurrent('finds the batch of a parent that has run again after its record was gone', async ({ expect }) => {
+  const parents = await warren.jobs('late', { retryAfterMs: 1 });
+  const parts = await warren.jobs('late-parts', { batches: true });
+  parents.work(async (_, job) => {
+    await job.batch(parts, range(3), { name: 'send' });
+    if (job.attempt > 1) return;
+    await http.ask('DELETE', `/api/warren/results/%2F/late/${encodeURIComponent(recordIdOf(job.id!, 'whole'))}`);
+    throw new Error('the mail server is down');
+  });
+  const parent = await parents.publish({});
+  await parent.result();
+  expect([await parent.batch(), await parts.counts()]).toMatchObject([{ total: 3 }, { waiting: 4 }]);
 });
 
 it.concurrent('leaves nothing of a batch whose parent is cancelled while it publishes', async ({ expect }) => {

@@ -85,8 +85,9 @@ export class BatchPublisher {
   }
 
   async publish(items: Iterable<unknown> | AsyncIterable<unknown>, name: string, data: unknown): Promise<void> {
-    if (this.#state.isComplete) return;
-    const { id } = this.#state;
+    const { id, count: total, isComplete } = this.#state;
+    // The record of an earlier attempt would expire before the state of this one.
+    if (isComplete) return void (await this.#parent.record('whole', { queue: this.#parts.queue.name, id, total }));
     const [own, final] = await Promise.all([this.#parent.status(), this.#parts.queue.status(id)]);
     // A queue that is newer than this attempt has forgotten nothing, although it remembers less.
     this.#beganMs = Math.max(own.time?.getTime() ?? 0, final.trackedSince?.getTime() ?? 0);
