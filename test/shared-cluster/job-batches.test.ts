@@ -67,6 +67,24 @@ it.concurrent('shows a job on hold as failed, and retries it at its place', asyn
   expect(booked).toEqual([10, 11, 12]);
 });
 
+it.concurrent('sends no edited copy of a job on hold or of a part, which would run too late', async ({ expect }) => {
+  const { jobs, booked, last } = await bookings('edited');
+  const [parents, parts] = [await warren.jobs('edited-parents'), await warren.jobs('edited-parts', { batches: true })];
+  parents.work((_, job) => job.batch(parts, [1], { name: 'sum' }));
+  await parents.publish(0);
+  await expect.poll(() => parts.counts()).toMatchObject({ waiting: 2 });
+  for (const [queue, reason] of Object.entries({ edited: 'is on hold', 'edited-parts': 'belongs to a batch' })) {
+    const messages = `/api/warren/queues/%2F/${queue}/messages`;
+    const [first] = (await http.get<{ messages: { position: string }[] }>(messages)).messages;
+    const path = `${messages}/${first!.position}/resend`;
+    const { status, text } = await http.ask('POST', path, { ...(await http.get<object>(path)), remove: true });
+    expect([status, text]).toEqual([400, expect.stringContaining(reason)]);
+  }
+  await jobs.retry({ state: 'failed' });
+  await last.result();
+  expect(booked).toEqual([10, 11, 12]);
+});
+
 const bulk = (path: string, body: object) => http.ask('POST', `/api/${path}`, body);
 
 it.concurrent.for<[string, (held: Awaited<ReturnType<typeof bookings>>) => Promise<unknown>, number[]]>([

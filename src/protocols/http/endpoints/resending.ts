@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { bodyBytesOf, parseMessagePosition } from '../../../admin/messages/queued-message.ts';
+import { isOnHold } from '../../../broker/operators/queued-jobs.ts';
 import type { QueuedMessageRow } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
+import { BATCH_HEADER } from '../../../message/batch.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { failureReasonIn, firstLifeOf, lastDeathOf } from '../../../message/first-life.ts';
 import { decodeMessageBlock, type MessageOrigin } from '../../../message/message-block.ts';
@@ -158,12 +160,22 @@ async function replaceMessage(call: Call<Changed>, queue: QueueRecord): Promise<
 /** No message ever has this place. */
 const NO_POSITION = { position: Number.MAX_SAFE_INTEGER };
 
+/** A copy joins the end of its group, so the later jobs of the group, or the final job of a batch, would run before it. */
+async function refuseIfAwaited(call: Call, queue: QueueRecord): Promise<void> {
+  const { row, known } = await publishedAt(call, queue);
+  if (isOnHold(row))
+    throw badRequest('the job is on hold, and a copy would run after the jobs that wait for it: redrive or delete it');
+  if (known.headers?.has(BATCH_HEADER) && lastDeathOf(known.headers, undefined) === undefined)
+    throw badRequest('the job belongs to a batch, in which a copy would not keep its place');
+}
+
 /** Publishes a changed copy of a message. With `remove`, the copy replaces the original. */
 const resend = {
   ...action(
     'management',
     async (call: Call<Changed & { readonly remove: boolean }>) => {
       const queue = readableQueue(call);
+      await refuseIfAwaited(call, queue);
       const routed = await (call.body.remove ? replaceMessage(call, queue) : sendAgain(call, queue));
       return ok({ routed, removed: routed && call.body.remove });
     },

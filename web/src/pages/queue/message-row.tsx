@@ -219,7 +219,7 @@ export function MessageBody({ place, message, mayEdit, onGone, isOnJobPage = fal
             Download
           </button>
           {children}
-          {mayEdit && (
+          {mayEdit && !message.on_hold && (
             <button type="button" class="quiet" onClick={() => void edit().catch(complain)}>
               Edit and send as new…
             </button>
