@@ -140,7 +140,7 @@ describe('many queues', () => {
     await page.getByText('600 queues selected').waitFor();
     await press(page, 'Delete…');
     await page.getByLabel('Type 600 to continue').fill('600');
-    const begun = page.waitForResponse(/delete-queues/);
+    const begun = page.waitForResponse(/delete-queues(?!.*dry-run)/);
     await press(page, 'Delete 600 queues');
     const { id } = await (await begun).json();
     await page.close();
