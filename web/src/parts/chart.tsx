@@ -30,6 +30,9 @@ function atLeastTwo(values: readonly (number | null)[], i: number): readonly (nu
   return [i === 0 ? last! - 1 : last, last];
 }
 
+/** The distances between the marks of a value axis. A step of 2.5 is left out, because its marks would be rounded. */
+const STEPS = Array.from({ length: 16 }, (_, power) => [1, 2, 5].map(step => step * 10 ** power)).flat();
+
 /** Resolves a CSS variable to a colour, because a canvas does not support CSS variables. */
 function colourOf(element: HTMLElement, name: string): string {
   element.style.color = `var(${name})`;
@@ -141,6 +144,7 @@ function optionsOf(
         ...axis,
         size: (_, labels) => axisWidthPx(labels, font),
         space: 34,
+        incrs: STEPS,
         values: (_, splits) => splits.map(value => format(value)),
       },
     ],
