@@ -2,12 +2,13 @@
 
 - The loop notices a connection that fails right after its start. Celery ignores that error, and then has no consumer.
 - The loop reconnects when a task has exceeded the broker's acknowledgement timeout. Celery would end the worker.
+- A reconnect leaves the running tasks of the prefork pool as they are.
 """
 
 import socket
 from collections.abc import Callable
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
 from amqp import PreconditionFailed, RecoverableConnectionError
@@ -36,9 +37,12 @@ class GoingOn(bootsteps.Step):
     def __init__(self, consumer: Any, **options: Any) -> None:
         super().__init__(consumer, **options)
         _report_first_errors()
-        loop = consumer.loop
+        loop, keep_running_jobs = consumer.loop, cache(partial(internals.keep_running_jobs, consumer))
 
         def run(*args: Any, **kwargs: Any) -> Any:
+            # The pool has started by now, and the loop has not yet copied its methods.
+            if internals.is_async_prefork(consumer.pool):
+                keep_running_jobs()
             try:
                 return loop(*args, **kwargs)
             except PreconditionFailed as error:
