@@ -2,6 +2,8 @@
 
 - The loop notices a connection that fails right after its start. Celery ignores that error, and then has no consumer.
 - The loop reconnects when a task has exceeded the broker's acknowledgement timeout. Celery would end the worker.
+- With gevent, the loop notices a connection on which a task's write has failed. Kombu would silently open another one,
+  which has no consumer.
 - A reconnect leaves the running tasks of the prefork pool as they are.
 """
 
@@ -33,6 +35,12 @@ def _report_first_errors() -> None:
     internals.wrap_first_read(read)
 
 
+def _read_if_open(connection: Any, drain_events: Callable[..., Any], **options: Any) -> Any:
+    if not connection.connected:
+        raise RecoverableConnectionError("the connection is closed")
+    return drain_events(**options)
+
+
 class GoingOn(bootsteps.Step):
     def __init__(self, consumer: Any, **options: Any) -> None:
         super().__init__(consumer, **options)
@@ -43,6 +51,8 @@ class GoingOn(bootsteps.Step):
             # The pool has started by now, and the loop has not yet copied its methods.
             if internals.is_async_prefork(consumer.pool):
                 keep_running_jobs()
+            if consumer.hub is None and (connection := internals.open_connection(consumer.connection)):
+                internals.wrap(consumer.connection, "drain_events", partial(_read_if_open, connection))
             try:
                 return loop(*args, **kwargs)
             except PreconditionFailed as error:
