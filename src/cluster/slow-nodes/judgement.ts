@@ -79,7 +79,7 @@ export function suspectIn(reports: Reports): (Slowness & { readonly node: NodeId
   const suspects = [...reports].flatMap(([node, own]) => {
     const others = [...reports.values()].filter(report => report !== own);
     const times = own.verdict === undefined ? TIMES_LATER : TIMES_LATER_STILL;
-    return [lateAnswers(node, own, others), lateSyncs(own, others)].flatMap(found =>
+    return [lateAnswers(node, own, reports), lateSyncs(own, others)].flatMap(found =>
       found !== undefined && found.lateMs > Math.max(LATE_MS_MIN, times * found.othersMs) ? { node, ...found } : [],
     );
   });
@@ -94,10 +94,13 @@ const hasLateness = ({ syncMs, roundTrips }: Report): boolean =>
 export const stallsMore = (one: Report, other: Report): boolean =>
   one.stallMs > Math.max(LATE_MS_MIN / 2, 2 * other.stallMs);
 
-function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slowness | undefined {
-  const seenMs = others.map(({ roundTrips }) => {
+function lateAnswers(node: NodeId, own: Report, reports: Reports): Slowness | undefined {
+  const peers = [...reports].filter(([peer]) => peer !== node);
+  const others = peers.map(([, report]) => report);
+  const seenMs = peers.map(([peer, { roundTrips }]) => {
     const { lateMs = 0, shortestMs = 0 } = roundTrips.get(node) ?? {};
-    return lateMs - Math.min(shortestMs, DISTANCE_MS_MAX);
+    // A node returns its most delayed timestamp. If it often stalls, only its own round trips may show how near it is.
+    return lateMs - Math.min(shortestMs, own.roundTrips.get(peer)?.shortestMs ?? shortestMs, DISTANCE_MS_MAX);
   });
   const isStalled = others.every(other => stallsMore(own, other));
   // A node that sends only heartbeats or gossip can keep step with regular pauses, as those of a CPU quota, and always meet a running process.

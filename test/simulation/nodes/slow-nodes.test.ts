@@ -50,6 +50,15 @@ it.each([1, 2, 3, 4])(
   },
 );
 
+it.each([5, 12])('a node that stalls is not taken for a distant one, and so stays slow (seed %i)', async seed => {
+  const { cluster, world, sick, leader, slow } = await scene({ seed }, 200);
+  await world.run(13 * seed);
+  sicken(cluster, SICKNESSES['a fifth of the CPU time'], () => sick);
+  await world.run(30_000);
+  expect(slow()).toMatchObject([{ name: sick, cause: 'cpu', returnsInMs: undefined }]);
+  expect(leader()).not.toBe(sick);
+});
+
 it('a node that stops passes the slow one over, which leads again when it has been well', async () => {
   const { cluster, world, sick, healthy, third, leader, slow } = await scene();
   const heal = sicken(cluster, SICKNESSES['a slow disk'], () => sick);
