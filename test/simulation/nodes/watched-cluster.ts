@@ -111,6 +111,7 @@ export function equip({ world }: ShellCluster, node: ShellNode, reported = NO_RO
     queries,
     clock,
     nextTurn,
+    beforeEntries: process => cluster.host.wakeClient({ process }),
     agreedMs: () => cluster.members.wallMs(),
     webhookRefusal: () => undefined,
     tasks: { ordered: () => tasks.check(), newId: () => `task-${++lastTask}` },
