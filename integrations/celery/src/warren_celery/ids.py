@@ -27,6 +27,7 @@ RESTARTED = "x-restarted"
 REPEAT_STEPS = "x-repeat-steps"
 # The list of redrives. A dead letter can be the second run of an attempt whose first run has published its retry.
 SENT_BACK = "x-sent-back"
+DEDUPLICATION = "x-deduplication-header"
 # The last four digits in the id of a retry count the retries, and those before are the life.
 LIFE_UNIT = 10_000
 
@@ -76,6 +77,9 @@ def give_id(parent: Any, name: str, args: Any, task_id: Any, options: dict[str, 
         number += headers[LIFE] * LIFE_UNIT
     if not options.get("message_id"):
         options["message_id"] = message_id(str(task_id), number, replaced.get(str(task_id), 0))
+    # With the id of the failed attempt, a node that is not upgraded yet would drop the retry as a duplicate.
+    if is_retry and DEDUPLICATION in headers:
+        headers[DEDUPLICATION] = options["message_id"]
 
 
 def prepare_ids(app: Celery) -> None:
