@@ -15,7 +15,7 @@ it('gives each node the end of an awaited job, whether its leader has this relea
   const previous = buildCommit(builds.path, PREVIOUS_RELEASE);
   const cluster = await ServerCluster.start({ program: name => (name === 'warren-0' ? previous : PROGRAM) });
   onTestFinished(() => cluster.stop());
-  const clients = await Promise.all(cluster.nodes.map(({ grpc }) => connect(`127.0.0.1:${grpc}`)));
+  const clients = await Promise.all(cluster.nodes.map(({ grpc }) => connect(`127.0.0.1:${grpc}`, { onError() {} })));
   for (const client of clients) onTestFinished(() => client.close());
 
   const leaders = new Set<string>();
