@@ -110,7 +110,8 @@ export const QUEUE_NUMBERS: Readonly<Record<keyof QueueNumbers, QueueNumber>> = 
     isShown: 'some',
   },
   onHold: {
-    meaning: 'Delayed messages that have failed for good, and stay in the queue: by `x-on-failure: hold`, or for lack of a dead-letter exchange.',
+    meaning:
+      'Delayed messages that have failed for good, and stay in the queue: by `x-on-failure: hold`, or for lack of a dead-letter exchange.',
     json: 'messages_on_hold',
     isRare: true,
     metric: { name: 'queue_messages_on_hold', families: OTHERS },
