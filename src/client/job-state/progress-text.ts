@@ -21,7 +21,7 @@ export const EXACT = '$exact';
 
 /** A step that is done, but whose result could not be saved. */
 export const DROPPED = Symbol('dropped');
-/** The same for a result such as `false` or `'declined'`, which handlers test or compare. No stand-in could notice that. */
+/** A done step whose unsaved result was a value such as `false` or `'declined'`. A stand-in could not notice that a handler tests it. */
 export const DROPPED_SCALAR = Symbol('dropped scalar');
 export type Step = SavedValue | typeof DROPPED | typeof DROPPED_SCALAR;
 export type Steps = ReadonlyMap<string, Step>;
