@@ -241,6 +241,8 @@ describe('a node of three that stops', () => {
     const jobs = await worker.consume('receipts', { arguments: { 'x-lease': true } });
     await eventually('the jobs', () => jobs.length === 2);
     const node = stopping();
+    // Requests share the cluster's state, so the first one can get that from before the stop.
+    await eventually('the node to report its stop', async () => !(await api('health/checks/is-in-service', 0)).ok);
     await delay(QUIET_MS);
     expect([node.isOver, worker.isOpen]).toEqual([false, true]);
     const checks = ['is-in-service', 'local-alarms', 'protocol-listener/amqp'].map(name => `health/checks/${name}`);
