@@ -180,7 +180,7 @@ export class Attempt implements Job {
       name.startsWith(PROGRESS);
     const headers = Object.fromEntries(Object.entries(this.#message.headers).filter(([name]) => !isOwn(name)));
     // Handlers may read this header, but must not copy it: beside `x-death`, it would keep a new job from being deduplicated.
-    if (this.id !== undefined && headers[RUN_HEADER] === this.id)
+    if (Attempt.idOf(this) !== undefined && headers[RUN_HEADER] === this.id)
       Object.defineProperty(headers, RUN_HEADER, { enumerable: false });
     return headers;
   }
