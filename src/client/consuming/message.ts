@@ -16,7 +16,7 @@ import {
   checked,
   flag,
   noOptions,
-  text,
+  string,
   type Warn,
 } from '../values/checks.ts';
 import { invalid, messageOf, WarrenError } from '../values/errors.ts';
@@ -219,7 +219,7 @@ export class Message {
 
   async #step(name: string, run: () => unknown, none: []): Promise<unknown> {
     noOptions('step', none);
-    const [given, begin] = [text('the name of a step', name), callback<typeof run>('run', run)];
+    const [given, begin] = [string('the name of a step', name), callback<typeof run>('run', run)];
     return this.#progressed.step(given, async () => {
       // Another attempt may be running this step. Only the queue knows, and it accepts progress only from the job's holder.
       while (!this.#hold.isOver && !this.#hold.holder.isSure(this.#hold))
@@ -237,7 +237,7 @@ export class Message {
     const id = this.messageId ?? this.correlationId;
     if (id === undefined) throw new WarrenError('INVALID', 'a message without an id has no step keys');
     const run = this.headers[RUN_HEADER];
-    return `${id}/${typeof run === 'string' ? `${run}/` : ''}${text('the name of a step', name)}`;
+    return `${id}/${typeof run === 'string' ? `${run}/` : ''}${string('the name of a step', name)}`;
   }
 
   get #progressed(): Progress {

@@ -5,7 +5,7 @@ import { Message } from '../consuming/message.ts';
 import { cancelMessage, messageResult, messageState, parsedResult } from '../job-state/message-state.ts';
 import { type Link, pathOf } from '../link/link.ts';
 import type { Broker } from '../queues/broker.ts';
-import { type Checks, checked, refuse, shortText } from '../values/checks.ts';
+import { type Checks, checked, refuse, shortString } from '../values/checks.ts';
 import { invalid, messageOf } from '../values/errors.ts';
 import { JSON_TYPE } from '../values/outgoing.ts';
 import { PermanentError } from '../values/permanent-error.ts';
@@ -37,7 +37,7 @@ export interface BatchProgress {
   readonly total: number;
 }
 
-const FINAL: Checks<FinalJob> = { name: shortText, data: (_, value) => value };
+const FINAL: Checks<FinalJob> = { name: shortString, data: (_, value) => value };
 
 interface QueueRules {
   readonly schema: Schema<unknown, unknown> | undefined;

@@ -17,9 +17,9 @@ import {
   checked,
   flag,
   milliseconds,
-  nonEmptyText,
+  nonEmptyString,
   noOptions,
-  shortText,
+  shortString,
 } from '../values/checks.ts';
 import { closed, invalid, WarrenError } from '../values/errors.ts';
 import { JSON_TYPE, PUBLISH, type PublishOptions } from '../values/outgoing.ts';
@@ -107,10 +107,10 @@ export interface ListedSchedule<Data = unknown> {
 const { group, priority, headers, signal } = PUBLISH;
 const anyDelay = milliseconds(DELAY_MAX_MS, Number.MIN_SAFE_INTEGER);
 export const JOB: Checks<JobOptions> = {
-  id: nonEmptyText,
-  key: nonEmptyText,
+  id: nonEmptyString,
+  key: nonEmptyString,
   keepLast: flag,
-  name: shortText,
+  name: shortString,
   delayMs: (name, value) => Math.max(0, anyDelay(name, value)),
   group,
   priority,
@@ -120,12 +120,12 @@ export const JOB: Checks<JobOptions> = {
 };
 const WORK_FAILED = { concurrency: WORK.concurrency, timeoutMs: WORK.timeoutMs };
 const SCHEDULE: Checks<Record<keyof ScheduleOptions, string>> = {
-  cron: shortText,
-  every: shortText,
-  zone: shortText,
-  missed: shortText,
-  id: nonEmptyText,
-  name: shortText,
+  cron: shortString,
+  every: shortString,
+  zone: shortString,
+  missed: shortString,
+  id: nonEmptyString,
+  name: shortString,
 };
 
 /** A reference to a published job, with which you can await, inspect or cancel it. Any process can get one with `Jobs.job(id)`. */
@@ -305,7 +305,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   /** Returns the handle of a job that was published earlier, by its id. A key stands for the last job with it at the time of each call. It does not check that the job exists. */
   job(id: string, ...none: []): JobHandle<Result> {
     noOptions('job', none);
-    return new JobHandle(this.#broker.link, this.queue, nonEmptyText('id', id));
+    return new JobHandle(this.#broker.link, this.queue, nonEmptyString('id', id));
   }
 
   /**
@@ -445,7 +445,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
 
   #schedulePath(name: string) {
     const route = 'warren/job-queues/:vhost/:queue/schedules/:name';
-    return pathOf(route, this.#broker.link.vhost, this.queue.name, nonEmptyText('name', name));
+    return pathOf(route, this.#broker.link.vhost, this.queue.name, nonEmptyString('name', name));
   }
 
   #headersOf(options: JobOptions) {

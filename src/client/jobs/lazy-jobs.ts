@@ -11,7 +11,7 @@ import { type Declaring, Link } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import { Broker } from '../queues/broker.ts';
 import type { AsJson } from '../values/arriving-types.ts';
-import { checked, nonEmptyText, record } from '../values/checks.ts';
+import { checked, nonEmptyString, record } from '../values/checks.ts';
 import type { WarrenError } from '../values/errors.ts';
 import type { Job } from './job.ts';
 import { jsonOfData, parsedData } from './job-data.ts';
@@ -44,7 +44,7 @@ export function lazyJobs<Data = unknown, Result = unknown, Input = Data>(
   options?: LazyJobsOptions<Data, Input>,
 ): LazyJobs<Data, Result, Input>;
 export function lazyJobs(addresses: Addresses, name: string, options?: LazyJobsOptions): LazyJobs {
-  const queue = nonEmptyText('name', name);
+  const queue = nonEmptyString('name', name);
   const declaration: Declaration = { effective: {}, workerWarning: undefined };
   let settings: JobsOptions = {};
   const declare = async (link: Declaring): Promise<void> => {

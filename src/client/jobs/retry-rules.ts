@@ -2,7 +2,7 @@
 
 import { DELAY_MAX_MS } from '../../message/delay-header.ts';
 import { OWN_NUMBER_MAX, RETRY_HEADERS, readOwnRetries } from '../../message/own-retries.ts';
-import { type Checks, milliseconds, whole } from '../values/checks.ts';
+import { type Checks, integer, milliseconds } from '../values/checks.ts';
 import type { Value } from '../values/fields.ts';
 
 /** The options of `Jobs.publish` for the retries of one job. */
@@ -23,12 +23,12 @@ export interface RetryArguments {
   readonly 'x-delivery-limit'?: number;
 }
 
-export const ATTEMPTS = whole(1, OWN_NUMBER_MAX);
+export const ATTEMPTS = integer(1, OWN_NUMBER_MAX);
 
 export const RETRY_RULES: Checks<RetryRules> = {
   attempts: ATTEMPTS,
   retryAfterMs: milliseconds(DELAY_MAX_MS),
-  retryMultiplier: whole(1),
+  retryMultiplier: integer(1),
 };
 
 type Headers = Readonly<Record<string, Value>>;

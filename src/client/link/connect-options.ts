@@ -9,8 +9,8 @@ import {
   milliseconds,
   record,
   refuse,
-  shortText,
-  textUpTo,
+  shortString,
+  stringUpTo,
 } from '../values/checks.ts';
 import { invalid } from '../values/errors.ts';
 import { type OpenTelemetry, openTelemetry } from '../values/tracing.ts';
@@ -66,14 +66,14 @@ const NAME_BYTES_MAX = 2 * 1024;
 const PASSWORD_BYTES_MAX = 40 * 1024;
 
 const ascii: Check<string> = (name, value) => {
-  const given = shortText(name, value);
+  const given = shortString(name, value);
   if (/[^ -~]/.test(given)) throw invalid(`${name} must be printable ASCII, because gRPC sends it as a header`);
   return given;
 };
 
 /** A header cannot hold all characters. */
 const clientName: Check<string> = (name, value) =>
-  textUpTo(NAME_BYTES_MAX)(name, value)
+  stringUpTo(NAME_BYTES_MAX)(name, value)
     .replace(/[^ -~\u00a0-\u00ff]/gu, '?')
     .trim();
 
@@ -83,12 +83,12 @@ const pem: Check<string | Uint8Array> = (name, value) =>
 const TLS: Checks<TlsOptions> = { ca: pem, cert: pem, key: pem, serverName: ascii };
 
 export const CONNECT: Checks<ConnectOptions> = {
-  user: textUpTo(NAME_BYTES_MAX),
-  password: textUpTo(PASSWORD_BYTES_MAX),
+  user: stringUpTo(NAME_BYTES_MAX),
+  password: stringUpTo(PASSWORD_BYTES_MAX),
   token: callback,
   vhost: ascii,
   name: clientName,
-  release: shortText,
+  release: shortString,
   tls: (name, value) => (typeof value === 'object' ? record<TlsOptions>(name, value) : flag(name, value)),
   timeoutMs: milliseconds(Number.POSITIVE_INFINITY),
   otel: openTelemetry,

@@ -1,6 +1,15 @@
 import { ARGUMENT_OF_OPTION, type QueueArgumentOptions } from '../../gen/queue-options.ts';
 import { DURATION_EXAMPLES, parseDuration } from '../../lib/typed-values.ts';
-import { type Check, type Checks, checked, flag, milliseconds, refuse, shortText, whole } from '../values/checks.ts';
+import {
+  type Check,
+  type Checks,
+  checked,
+  flag,
+  integer,
+  milliseconds,
+  refuse,
+  shortString,
+} from '../values/checks.ts';
 import { invalid, WarrenError } from '../values/errors.ts';
 import { table, toFields, type Value } from '../values/fields.ts';
 import type { Broker } from './broker.ts';
@@ -32,7 +41,7 @@ export const QUEUE: Checks<QueueOptions> = {
   ) as Checks<QueueArgumentOptions>),
   // The node ignores a limit that is no integer, as RabbitMQ does. For Infinity, that is the right result.
   deliveryLimit: (name, value) =>
-    value === Number.POSITIVE_INFINITY ? value : whole(Number.MIN_SAFE_INTEGER)(name, value),
+    value === Number.POSITIVE_INFINITY ? value : integer(Number.MIN_SAFE_INTEGER)(name, value),
   durable: flag,
   autoDelete: flag,
   arguments: table,
@@ -100,7 +109,7 @@ export async function declareQueue(broker: Broker, name: string, given: QueueOpt
   }
   const { durable = true, autoDelete = false } = options;
   const request = {
-    name: shortText('name', name ?? ''),
+    name: shortString('name', name ?? ''),
     durable,
     autoDelete,
     arguments: toFields(args),

@@ -14,11 +14,11 @@ import {
   checked,
   checkedLimits,
   flag,
-  nonEmptyText,
+  nonEmptyString,
   noOptions,
   record,
-  shortText,
-  text,
+  shortString,
+  string,
 } from '../values/checks.ts';
 import { invalid } from '../values/errors.ts';
 import { table, toFields, type Value } from '../values/fields.ts';
@@ -34,7 +34,7 @@ export interface WaitOptions {
 
 export const WAIT = { signal: abortSignal };
 
-const idOf = (messageId: unknown): string => nonEmptyText('messageId', messageId);
+const idOf = (messageId: unknown): string => nonEmptyString('messageId', messageId);
 
 /** A queue or a stream queue, as `Warren.queue` returns it. */
 export class Queue {
@@ -97,8 +97,8 @@ export class Queue {
   #binding(exchange: unknown, routingKey: unknown, args: unknown) {
     return {
       queue: this.name,
-      exchange: shortText('exchange', exchange),
-      routingKey: shortText('routingKey', routingKey ?? ''),
+      exchange: shortString('exchange', exchange),
+      routingKey: shortString('routingKey', routingKey ?? ''),
       arguments: toFields(table('arguments', args ?? {})),
     };
   }
@@ -115,7 +115,7 @@ export class Queue {
     const where = record<typeof headers>('headers', headers ?? {});
     for (const [name, value] of Object.entries<unknown>(where)) {
       if (value == null) throw invalid(`the header '${name}' has no value`);
-      if (typeof value === 'number') text(`the header '${name}'`, value);
+      if (typeof value === 'number') string(`the header '${name}'`, value);
     }
     return countUnfinished(this.#broker.link, this.name, where);
   }

@@ -34,7 +34,7 @@ export const anything = <Value>(_name: string, value: unknown): Value => value a
  * Accepts strings, numbers, and objects with their own `toString`, such as the ids of databases. It refuses a `Date`, whose text lacks the
  * milliseconds and depends on the time zone.
  */
-export const text: Check<string> = (name, value) => {
+export const string: Check<string> = (name, value) => {
   if (typeof value === 'string') return value;
   if (typeof value === 'number' && Number.isInteger(value) && !Number.isSafeInteger(value))
     throw invalid(`${name} is ${value}, a number that may have lost digits: pass a string or a bigint`);
@@ -45,25 +45,25 @@ export const text: Check<string> = (name, value) => {
 };
 
 /** A string that is sent as UTF-8, where half a surrogate pair would become U+FFFD. */
-export const unicodeText: Check<string> = (name, value) => {
-  const given = text(name, value);
+export const unicodeString: Check<string> = (name, value) => {
+  const given = string(name, value);
   if (!given.isWellFormed()) throw invalid(`${name} has half a surrogate pair: call toWellFormed() on it`);
   return given;
 };
 
-export const textUpTo =
+export const stringUpTo =
   (bytesMax: number): Check<string> =>
   (name, value) => {
-    const given = unicodeText(name, value);
+    const given = unicodeString(name, value);
     if (given.length * 3 <= bytesMax || Buffer.byteLength(given) <= bytesMax) return given;
     throw invalid(`${name} has ${Buffer.byteLength(given)} bytes; at most ${bytesMax}`);
   };
 
 /** A name or a property, which AMQP limits. */
-export const shortText = textUpTo(255);
+export const shortString = stringUpTo(255);
 
-export const nonEmptyText: Check<string> = (name, value) => {
-  const given = shortText(name, value);
+export const nonEmptyString: Check<string> = (name, value) => {
+  const given = shortString(name, value);
   if (given === '') throw invalid(`${name} must not be empty`);
   return given;
 };
@@ -85,7 +85,7 @@ export const between =
     return number >= min && number <= max ? number : refuse(name, `${unit} from ${min} to ${max}`, value);
   };
 
-export function whole(min: number, max = Number.MAX_SAFE_INTEGER): Check<number> {
+export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Check<number> {
   const inRange = between(min, max, 'a whole number');
   return (name, value) => {
     const number = inRange(name, value);

@@ -2,7 +2,7 @@ import type { FieldValue as WireValue } from '../../gen/warren/v1/message_pb.ts'
 import { newFieldValue } from '../../grpc-wire/message-wire.ts';
 import { setOwn } from '../../lib/maps.ts';
 import { bytesIn, hidesContent, isError } from './bodies.ts';
-import { classOf, date, described, record, unicodeText } from './checks.ts';
+import { classOf, date, described, record, unicodeString } from './checks.ts';
 import { invalid, messageOf } from './errors.ts';
 
 /** The value of a header or an argument. Whole numbers are sent as integers, and a `Date` as a timestamp in whole seconds. */
@@ -32,7 +32,7 @@ function toWire(name: string, value: Value, depth: number): WireValue['value'] {
   if (value === null) return { case: 'void', value: { $typeName: 'warren.v1.Void' } };
   switch (typeof value) {
     case 'string':
-      return { case: 'string', value: unicodeText(`'${name}'`, value) };
+      return { case: 'string', value: unicodeString(`'${name}'`, value) };
     case 'boolean':
       return { case: 'boolean', value };
     case 'bigint':

@@ -3,7 +3,7 @@ import type { FieldTable } from '../../../message/field-table.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, table, text, usually } from '../requests/fields.ts';
+import { fields, string, table, withDefault } from '../requests/fields.ts';
 import { answerWhole } from '../requests/list-answer.ts';
 import { notFound } from '../requests/refusal.ts';
 import { compareTexts, exchangeNamed, vhostOf, visible } from '../requests/vhost-scope.ts';
@@ -65,7 +65,7 @@ const bind = (kind: Ends['kind']) =>
       // Clients use the last part as the key, still encoded.
       return created(`${encodeURIComponent(destination)}/${encodeURIComponent(propertiesKey(row))}`);
     },
-    fields({ routing_key: usually('', text), arguments: table }),
+    fields({ routing_key: withDefault('', string), arguments: table }),
   );
 
 function findBinding(call: Call, kind: Ends['kind']): { readonly ends: Ends; readonly row: BindingRow } {

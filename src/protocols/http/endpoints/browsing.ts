@@ -18,7 +18,7 @@ import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, type HttpResponse, ok } from '../requests/endpoint.ts';
-import { condition, fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
+import { condition, fields, flag, integer, optional, string, withDefault } from '../requests/fields.ts';
 import { badRequest, notAuthorised, notFound, type Refusal, refusalOf } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder, stateFilter } from '../requests/search-fields.ts';
 import { deathJson, payloadJson, progressJson, propertiesJson } from '../rows/message-row.ts';
@@ -117,13 +117,13 @@ const find = action(
   },
   fields({
     ...SEARCH_FIELDS,
-    after: optional(text),
-    from_id: optional(text),
+    after: optional(string),
+    from_id: optional(string),
     certain: optional(flag),
     with_states: optional(flag),
     state: optional(stateFilter),
-    count: usually(SHOWN_COUNT, whole(0)),
-    truncate: usually(SHOWN_BYTES, whole(0)),
+    count: withDefault(SHOWN_COUNT, integer(0)),
+    truncate: withDefault(SHOWN_BYTES, integer(0)),
   }),
 );
 

@@ -3,7 +3,7 @@ import type { ClearingKind } from '../../../service-definitions/requests/clearin
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { fields, optional, text, texts } from '../requests/fields.ts';
+import { fields, optional, string, strings } from '../requests/fields.ts';
 import { refusalOf } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { begun } from './tasks.ts';
@@ -23,14 +23,14 @@ const clear = (kind: ClearingKind) =>
   action(
     'management',
     async call => begun(call, orRefuse(await call.management.clearings.start(orderOf(kind, call), call.body.shown))),
-    fields({ queues: texts, shown: optional(text) }),
+    fields({ queues: strings, shown: optional(string) }),
   );
 
 const dryRun = (kind: ClearingKind) =>
   action(
     'management',
     async call => ok(orRefuse(await call.management.clearings.dryRun(orderOf(kind, call)))),
-    fields({ queues: texts }),
+    fields({ queues: strings }),
   );
 
 /** Operations that delete or purge many queues. Their dry runs also serve the requests for one queue. */

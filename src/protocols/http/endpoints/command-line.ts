@@ -33,14 +33,14 @@ import {
   condition,
   fields,
   flag,
+  integer,
   listOf,
   object,
   oneOf,
   optional,
-  text,
-  texts,
-  usually,
-  whole,
+  string,
+  strings,
+  withDefault,
 } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
 import { checkFields } from '../requests/strict-request.ts';
@@ -87,10 +87,10 @@ const listParameters = action('administrator', ({ management, query }: Call) =>
 );
 
 const graphQuery = fields({
-  vhost: text,
-  depth: whole(0),
+  vhost: string,
+  depth: integer(0),
   kind: optional(oneOf('queue', 'exchange')),
-  name: usually('', text),
+  name: withDefault('', string),
 });
 
 const showTopology = action('monitoring', async ({ management, query }: Call) => {
@@ -113,38 +113,39 @@ async function checkLosses(management: Management, change: SettingsChange | unde
     orRefuse(withinShown(await management.policyPreviews.warningsOf([change]), shown));
 }
 
-const CLEAR = fields({ clear: text });
-const HASH = fields({ hashing: oneOf(...HASHINGS), hash: text });
+const CLEAR = fields({ clear: string });
+const HASH = fields({ hashing: oneOf(...HASHINGS), hash: string });
 const password = (value: unknown, name: string) =>
   value === 'none' ? value : ('clear' in object(value, name) ? CLEAR : HASH).read(value);
 
-const [user, vhost, name] = [text, text, text];
-const shown = optional(text);
-const tagged = { mustBeNew: usually(false, flag), tags: optional(texts) };
+const [user, vhost, name] = [string, string, string];
+const shown = optional(string);
+const tagged = { mustBeNew: withDefault(false, flag), tags: optional(strings) };
 
 const CHANGES = {
   user: change(fields({ user, password: optional(password), ...tagged }), changeUser),
   'delete-user': change(fields({ user }), ({ administration }, { user }) => administration.deleteUser(user)),
-  vhost: change(fields({ vhost, description: optional(text), ...tagged }), changeVhost),
+  vhost: change(fields({ vhost, description: optional(string), ...tagged }), changeVhost),
   'delete-vhost': change(fields({ vhost, shown }), async ({ administration, removals }, { vhost, shown }) => {
     const checked = await removals.checkContainer({ vhost }, shown);
     return checked.ok ? administration.deleteVhost(vhost) : checked;
   }),
-  permissions: change(fields({ user, vhost, configure: text, write: text, read: text }), ({ administration }, body) =>
-    administration.setPermissions(body),
+  permissions: change(
+    fields({ user, vhost, configure: string, write: string, read: string }),
+    ({ administration }, body) => administration.setPermissions(body),
   ),
   'clear-permissions': change(fields({ user, vhost }), ({ administration }, body) =>
     administration.clearPermissions(body),
   ),
   'topic-permissions': change(
-    fields({ user, vhost, exchange: text, write: text, read: text }),
+    fields({ user, vhost, exchange: string, write: string, read: string }),
     ({ administration }, body) => administration.setTopicPermissions(body),
   ),
-  'clear-topic-permissions': change(fields({ user, vhost, exchange: optional(text) }), ({ administration }, body) =>
+  'clear-topic-permissions': change(fields({ user, vhost, exchange: optional(string) }), ({ administration }, body) =>
     administration.clearTopicPermissions(body),
   ),
   limits: change(
-    fields({ of: oneOf('vhost', 'user'), name, limits: listOf(fields({ name, value: whole() })) }),
+    fields({ of: oneOf('vhost', 'user'), name, limits: listOf(fields({ name, value: integer() })) }),
     (management, { of, name, limits }) =>
       changeLimits(
         management,
@@ -155,7 +156,7 @@ const CHANGES = {
   ),
   /** Without a value, the parameter is removed. */
   parameter: change(
-    fields({ vhost: optional(text), component: usually('', text), name, value: optional(text), shown }),
+    fields({ vhost: optional(string), component: withDefault('', string), name, value: optional(string), shown }),
     async (management, { value, shown, ...key }) => {
       const { parameters } = management;
       await checkLosses(management, policyChangeOf(key, value), shown);
@@ -182,11 +183,14 @@ const CHANGES = {
       return checked.ok ? shovels[change](place, ADMINISTRATOR) : checked;
     },
   ),
-  'close-connection': change(fields({ id: text, reason: usually('', text) }), async (management, { id, reason }) => {
-    const outcome = await management.closeConnection(id, reason);
-    if (outcome === 'closed') return { ok: true, value: undefined };
-    return failed({ code: outcome === 'unreachable' ? 'unavailable' : 'invalid', text: notClosedText(id, outcome) });
-  }),
+  'close-connection': change(
+    fields({ id: string, reason: withDefault('', string) }),
+    async (management, { id, reason }) => {
+      const outcome = await management.closeConnection(id, reason);
+      if (outcome === 'closed') return { ok: true, value: undefined };
+      return failed({ code: outcome === 'unreachable' ? 'unavailable' : 'invalid', text: notClosedText(id, outcome) });
+    },
+  ),
 };
 
 /** The body of `POST /warren/cli/changes`. */
@@ -232,7 +236,7 @@ export const COMMAND_LINE = declared({
     POST: action(
       'administrator',
       async call => ok({ problem: orRefuse(await call.management.shovels.checkBroker(call.body.uri)) }),
-      fields({ uri: text }),
+      fields({ uri: string }),
     ),
   },
   '/warren/cli/explain-token': {
@@ -240,7 +244,7 @@ export const COMMAND_LINE = declared({
     POST: action(
       'administrator',
       async call => ok({ ...orRefuse(await explainToken(call.management.logins, call.body.token)) }),
-      fields({ token: text }),
+      fields({ token: string }),
     ),
   },
 });

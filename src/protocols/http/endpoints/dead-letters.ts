@@ -2,7 +2,7 @@ import { parseMessagePosition } from '../../../admin/messages/queued-message.ts'
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { fields, optional, texts } from '../requests/fields.ts';
+import { fields, optional, strings } from '../requests/fields.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { readableQueue } from './browsing.ts';
@@ -45,7 +45,7 @@ const dropLeft = action(
     const { messageCount } = orRefuse(await leftDeadLetters.drop(vhostOf(call), names));
     return ok({ dropped: messageCount });
   },
-  fields({ queues: optional(texts) }),
+  fields({ queues: optional(strings) }),
 );
 
 /** Rejecting messages requires the same permission as consuming them. */
@@ -58,7 +58,7 @@ const reject = action(
       throw badRequest('positions must be a list of positions of messages');
     return ok({ messages: orRefuse(await call.management.messages.reject(queue, places)) });
   },
-  fields({ positions: texts }),
+  fields({ positions: strings }),
 );
 
 export const DEAD_LETTERS = declared({

@@ -4,7 +4,7 @@ import { delayQueue } from '../../../broker/topology/delay-queues.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { fields, optional, texts } from '../requests/fields.ts';
+import { fields, optional, strings } from '../requests/fields.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed, vhostOf } from '../requests/vhost-scope.ts';
 import { bodyOf, cursorIn, refusalToSee } from './browsing.ts';
@@ -52,7 +52,7 @@ const cancelDelayed = action(
     const { messageCount } = orRefuse(await delays.cancel(vhost, exchange, ids));
     return ok({ cancelled: messageCount });
   },
-  fields({ ids: optional(texts) }),
+  fields({ ids: optional(strings) }),
 );
 
 const downloadBody = action('management', async (call: Call) => {

@@ -3,7 +3,7 @@ import { isOfCluster, type Problem } from '../../../broker/operators/problem.ts'
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { fields, table, text, texts, usually } from '../requests/fields.ts';
+import { fields, string, strings, table, withDefault } from '../requests/fields.ts';
 import { nameFilter } from '../requests/list-query.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed, vhostOf, visible } from '../requests/vhost-scope.ts';
@@ -42,7 +42,7 @@ const trace = action(
     const request = { vhost, exchange: exchangeNamed(exchange), routingKey, headers };
     return ok(orRefuse(await call.management.traceRoute(request)));
   },
-  fields({ exchange: text, routing_key: usually('', text), headers: table }),
+  fields({ exchange: string, routing_key: withDefault('', string), headers: table }),
 );
 
 /** Returns the vhost in the path, or else all vhosts that the caller can see. */
@@ -129,7 +129,7 @@ const showUse = action(
       dead_letter_source_count: count,
     });
   },
-  fields({ queues: texts }),
+  fields({ queues: strings }),
 );
 
 /** The number of findings from which on no further virtual hosts are searched. */

@@ -4,7 +4,7 @@ import type { ExchangeRecord } from '../../../broker/records/topology-records.ts
 import { inSession, orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { condition, fields, flag, table, text, usually } from '../requests/fields.ts';
+import { condition, fields, flag, string, table, withDefault } from '../requests/fields.ts';
 import { tableJson } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { columnsOf, picked } from '../requests/list-query.ts';
@@ -86,10 +86,10 @@ const declareExchange = action(
     return isThere ? NO_CONTENT : created();
   },
   fields({
-    type: usually('direct', text),
-    durable: usually(false, flag),
-    auto_delete: usually(false, flag),
-    internal: usually(false, flag),
+    type: withDefault('direct', string),
+    durable: withDefault(false, flag),
+    auto_delete: withDefault(false, flag),
+    internal: withDefault(false, flag),
     arguments: table,
   }),
 );

@@ -2,7 +2,7 @@ import { CLUSTER_NAME, givenClusterName } from '../../../broker/policies/cluster
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, text } from '../requests/fields.ts';
+import { fields, string } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
 
 /** Features that RabbitMQ 3.10 has behind flags. Here they are always enabled. */
@@ -44,7 +44,7 @@ const putClusterName = action(
     orRefuse(await management.parameters.put({ ...CLUSTER_NAME, value: JSON.stringify(body.name) }));
     return NO_CONTENT;
   },
-  fields({ name: text }),
+  fields({ name: string }),
 );
 
 export const FEATURES = declared({

@@ -4,7 +4,7 @@ import { STAYS } from '../../../http-api/dry-runs.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
+import { fields, flag, integer, optional, string, withDefault } from '../requests/fields.ts';
 import { KEPT_FIELDS, keptOrder } from '../requests/kept-fields.ts';
 import { badRequest, refusalOf } from '../requests/refusal.ts';
 import { time } from '../requests/search-fields.ts';
@@ -49,10 +49,10 @@ const find = action(
   },
   fields({
     ...KEPT_FIELDS,
-    after: optional(whole(0)),
-    count: usually(SHOWN_COUNT, whole(1)),
-    truncate: usually(SHOWN_BYTES, whole(0)),
-    newest_first: usually(false, flag),
+    after: optional(integer(0)),
+    count: withDefault(SHOWN_COUNT, integer(1)),
+    truncate: withDefault(SHOWN_BYTES, integer(0)),
+    newest_first: withDefault(false, flag),
   }),
 );
 
@@ -104,14 +104,14 @@ const replay = action(
   },
   fields({
     ...KEPT_FIELDS,
-    to: optional(text),
-    rate: optional(whole(1, 1_000_000)),
+    to: optional(string),
+    rate: optional(integer(1, 1_000_000)),
     repeat_steps: optional(flag),
     all_states: optional(flag),
-    shown: optional(text),
-    dry_run: usually(false, flag),
-    details: usually(false, flag),
-    after: optional(whole(0)),
+    shown: optional(string),
+    dry_run: withDefault(false, flag),
+    details: withDefault(false, flag),
+    after: optional(integer(0)),
   }),
 );
 

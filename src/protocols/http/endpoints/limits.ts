@@ -5,7 +5,7 @@ import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, whole } from '../requests/fields.ts';
+import { fields, integer } from '../requests/fields.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { vhostNotFound } from '../requests/vhost-scope.ts';
 import { findUser } from './users.ts';
@@ -48,7 +48,7 @@ function changes(about: string, of: keyof typeof LIMIT_FIELDS, nameOf: (call: Ca
   };
   return {
     about,
-    PUT: action('administrator', call => changed(call, call.body.value), fields({ value: whole() })),
+    PUT: action('administrator', call => changed(call, call.body.value), fields({ value: integer() })),
     DELETE: action('administrator', (call: Call) => changed(call, -1)),
   };
 }

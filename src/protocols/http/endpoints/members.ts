@@ -4,7 +4,7 @@ import { standbyState } from '../../../broker/operators/standby-row.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, flag, oneOf, usually, whole } from '../requests/fields.ts';
+import { fields, flag, integer, oneOf, withDefault } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
 
 /** The maximum time for clients to finish their messages. */
@@ -51,7 +51,7 @@ const recoverShard = action(
   'administrator',
   async ({ management, body }) =>
     ok({ ...orRefuse(await management.work.recoverShard({ shard: body.shard, acceptsLoss: body.accept_loss })) }),
-  fields({ shard: whole(1, 2 ** 31 - 1), accept_loss: usually(false, flag) }),
+  fields({ shard: integer(1, 2 ** 31 - 1), accept_loss: withDefault(false, flag) }),
 );
 
 const listStandbys = action('monitoring', async ({ management }: Call) => {
@@ -81,7 +81,7 @@ const switchover = action(
     orRefuse(await management.work.finishSwitchover(name));
     return ok({ unacked });
   },
-  fields({ wait_ms: whole(0, SWITCHOVER_WAIT_MS_MAX), force: usually(false, flag) }),
+  fields({ wait_ms: integer(0, SWITCHOVER_WAIT_MS_MAX), force: withDefault(false, flag) }),
 );
 
 const previewSwitchover = action('administrator', async ({ management }: Call) =>

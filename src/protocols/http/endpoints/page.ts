@@ -9,13 +9,13 @@ import { authenticate, isOfPage } from '../requests/authentication.ts';
 import { Caller } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, text } from '../requests/fields.ts';
+import { fields, string } from '../requests/fields.ts';
 import { fieldJson } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { clusterJson } from '../rows/cluster-state.ts';
 import { findQueue } from './queues.ts';
 
-const login = fields({ username: text, password: text });
+const login = fields({ username: string, password: string });
 type Login = ReturnType<typeof login.read>;
 
 /** `endsAtMs` is the time at which the token of the login expires. */

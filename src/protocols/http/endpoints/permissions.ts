@@ -2,7 +2,7 @@ import type { PermissionRecord, TopicPermissionRecord } from '../../../broker/ac
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, text } from '../requests/fields.ts';
+import { fields, string } from '../requests/fields.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { compareTexts, exchangeNamed } from '../requests/vhost-scope.ts';
@@ -89,7 +89,7 @@ const setTopicPermission = action(
     orRefuse(await administration.setTopicPermissions({ user, vhost, exchange, write, read }));
     return isThere ? NO_CONTENT : created();
   },
-  fields({ exchange: text, write: text, read: text }),
+  fields({ exchange: string, write: string, read: string }),
 );
 
 const clearTopicPermissions = action('administrator', async (call: Call) => {

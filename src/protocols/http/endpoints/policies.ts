@@ -15,7 +15,7 @@ import { orRefuse, setterOf } from '../requests/broker-session.ts';
 import type { Tag } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok, stored, withWarnings } from '../requests/endpoint.ts';
-import { anything, fields, flag, listOf, oneOf, optional, text, usually, whole } from '../requests/fields.ts';
+import { anything, fields, flag, integer, listOf, oneOf, optional, string, withDefault } from '../requests/fields.ts';
 import { fieldJson } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { notFound } from '../requests/refusal.ts';
@@ -31,10 +31,10 @@ const policyJson = ({ vhost, name, pattern, applyTo, definition, priority }: Pol
 });
 
 const policyBody = fields({
-  pattern: optional(text),
+  pattern: optional(string),
   definition: optional(anything),
-  priority: optional(whole()),
-  'apply-to': optional(text),
+  priority: optional(integer()),
+  'apply-to': optional(string),
 });
 
 const givenIn = (body: object): PolicyFields =>
@@ -139,10 +139,10 @@ function policyEndpoints(component: PolicyComponent, writer: Tag) {
 }
 
 const changeBody = fields({
-  vhost: text,
+  vhost: string,
   component: oneOf(POLICY, ADDITIVE_POLICY, OPERATOR_POLICY, JOB_SETTINGS),
-  name: text,
-  value: optional(text),
+  name: string,
+  value: optional(string),
   is_declared: optional(flag),
 });
 
@@ -164,7 +164,7 @@ const listWarnings = action(
     const found = body.is_import ? policyPreviews.warningsOfImport(changes) : policyPreviews.warningsOf(changes);
     return ok(lossesJson(orRefuse(withinShown(await found, body.shown))));
   },
-  fields({ changes: listOf(changeBody), is_import: usually(false, flag), shown: optional(text) }),
+  fields({ changes: listOf(changeBody), is_import: withDefault(false, flag), shown: optional(string) }),
 );
 
 const usual = policyEndpoints(POLICY, 'policymaker');

@@ -16,7 +16,7 @@ import { decodeProperties } from '../../../message/properties.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { condition, fields, flag, number, oneOf, optional, table, usually, whole } from '../requests/fields.ts';
+import { condition, fields, flag, integer, number, oneOf, optional, table, withDefault } from '../requests/fields.ts';
 import type { JsonObject } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { columnsOf, fieldsOf, picked } from '../requests/list-query.ts';
@@ -219,7 +219,7 @@ const declareQueue = action(
     await inSession(call, vhost, async session => orRefuse(await session.declareQueue(request)));
     return isThere ? NO_CONTENT : created();
   },
-  fields({ durable: usually(false, flag), auto_delete: usually(false, flag), arguments: table }),
+  fields({ durable: withDefault(false, flag), auto_delete: withDefault(false, flag), arguments: table }),
 );
 
 const deleteQueue = action('management', (call: Call) => {
@@ -259,7 +259,7 @@ const putPartitions = action(
     orRefuse(await call.management.work.changePartitions({ queue: findQueue(call), count: call.body.parts }));
     return NO_CONTENT;
   },
-  fields({ parts: whole(1, PARTITIONS_MAX) }),
+  fields({ parts: integer(1, PARTITIONS_MAX) }),
 );
 
 const putRate = action(
@@ -283,7 +283,7 @@ const putTurns = action(
       ...(turns !== undefined && { 'group-turns': turns }),
     });
   },
-  fields({ concurrency: optional(whole(1)), turns: optional(oneOf('oldest', 'fair')) }),
+  fields({ concurrency: optional(integer(1)), turns: optional(oneOf('oldest', 'fair')) }),
 );
 const deleteTurns = action('policymaker', (call: Call) => setTurns(call, undefined));
 

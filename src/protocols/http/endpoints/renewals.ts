@@ -13,7 +13,7 @@ import { stackTraceOf } from '../../../message/stack-trace.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { bytesOfBase64, fields, flag, listOf, oneOf, optional, text, usually } from '../requests/fields.ts';
+import { bytesOfBase64, fields, flag, listOf, oneOf, optional, string, withDefault } from '../requests/fields.ts';
 import { badRequest, notAuthorised, refusalOf } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 
@@ -24,13 +24,13 @@ const CONSUMERS_MAX = 100;
 const OUTCOMES = { ack: 'settle', neutral: 'neutral', requeue: 'fail', reject: 'discard', release: 'spare' } as const;
 
 const DELIVERY = fields({
-  receipt: text,
+  receipt: string,
   outcome: optional(oneOf('ack', 'neutral', 'requeue', 'reject', 'release')),
-  reason: usually('', text),
-  stack_trace: optional(text),
-  progress: optional(text),
-  result: optional(text),
-  content_type: usually('application/json', text),
+  reason: withDefault('', string),
+  stack_trace: optional(string),
+  progress: optional(string),
+  result: optional(string),
+  content_type: withDefault('application/json', string),
 });
 type Given = ReturnType<typeof DELIVERY.read>;
 type Ending = Omit<LeasedSettle, 'first' | 'last'>;
@@ -148,7 +148,7 @@ const renewLeases = action(
       });
     return ok({ leased });
   },
-  fields({ deliveries: listOf(DELIVERY), ask: usually(false, flag) }),
+  fields({ deliveries: listOf(DELIVERY), ask: withDefault(false, flag) }),
 );
 
 /** Every user can ask, because the permission to read the queue decides. */

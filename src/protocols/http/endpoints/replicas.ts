@@ -1,7 +1,7 @@
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, text } from '../requests/fields.ts';
+import { fields, string } from '../requests/fields.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { memberNamed, rabbitName } from '../rows/node-names.ts';
 import { findQueue } from './queues.ts';
@@ -41,7 +41,7 @@ const changeReplica = (isWanted: boolean) =>
       if (hasReplica !== isWanted) throw badRequest(PLACED_BY_CLUSTER);
       return NO_CONTENT;
     },
-    fields({ node: text }),
+    fields({ node: string }),
   );
 
 async function replicasOn(call: Call): Promise<number> {

@@ -15,7 +15,16 @@ import { encodeSentBack } from '../../../message/sent-back.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { exactObject, type FieldValues, fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
+import {
+  exactObject,
+  type FieldValues,
+  fields,
+  flag,
+  integer,
+  optional,
+  string,
+  withDefault,
+} from '../requests/fields.ts';
 import { fieldJson, toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed } from '../requests/vhost-scope.ts';
@@ -63,13 +72,13 @@ async function draftOf(call: Call, queue: QueueRecord) {
 }
 
 const CHANGED = {
-  exchange: text,
-  routing_key: text,
+  exchange: string,
+  routing_key: string,
   properties: exactObject,
   /** Undefined keeps the body. */
-  payload: optional(text),
+  payload: optional(string),
   /** The answer to a `GET` is a valid body, too. */
-  payload_bytes: optional(whole(0)),
+  payload_bytes: optional(integer(0)),
 } as const;
 
 type Changed = FieldValues<typeof CHANGED>;
@@ -179,7 +188,7 @@ const resend = {
       const routed = await (call.body.remove ? replaceMessage(call, queue) : sendAgain(call, queue));
       return ok({ routed, removed: routed && call.body.remove });
     },
-    fields({ ...CHANGED, remove: usually(false, flag) }),
+    fields({ ...CHANGED, remove: withDefault(false, flag) }),
   ),
   bodyKind: 'message' as const,
 };

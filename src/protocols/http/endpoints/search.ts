@@ -6,7 +6,7 @@ import { delayingGroup } from '../../../broker/topology/delay-queues.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { fields, optional, text, usually, whole } from '../requests/fields.ts';
+import { fields, integer, optional, string, withDefault } from '../requests/fields.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { bytesToRead, cursorIn, messageJson, refusalToSee, SHOWN_BYTES, SHOWN_COUNT } from './browsing.ts';
@@ -38,9 +38,9 @@ const search = action(
     key,
     text: part,
     match,
-    after: optional(text),
-    count: usually(SHOWN_COUNT, whole(1)),
-    truncate: usually(SHOWN_BYTES, whole(0)),
+    after: optional(string),
+    count: withDefault(SHOWN_COUNT, integer(1)),
+    truncate: withDefault(SHOWN_BYTES, integer(0)),
   }),
 );
 

@@ -3,7 +3,7 @@ import type { NameInVhost } from '../../../service-definitions/consent/consent.t
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, number, optional, whole } from '../requests/fields.ts';
+import { fields, integer, number, optional } from '../requests/fields.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 
 const limitJson = ({ vhost, name, perSecond, atOnce, queues }: SharedLimitRow) => ({
@@ -41,7 +41,7 @@ export const SHARED_LIMITS = declared({
         orRefuse(await call.management.sharedLimits.set(nameInVhostOf(call), { perSecond, atOnce }));
         return NO_CONTENT;
       },
-      fields({ per_second: optional(number), at_once: optional(whole(1)) }),
+      fields({ per_second: optional(number), at_once: optional(integer(1)) }),
     ),
     DELETE: action('policymaker', async (call: Call) => {
       orRefuse(await call.management.sharedLimits.delete(nameInVhostOf(call)));

@@ -6,7 +6,7 @@ import { orRefuse, setterOf } from '../requests/broker-session.ts';
 import { MONITOR_OR_POLICYMAKER } from '../requests/caller.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, ok } from '../requests/endpoint.ts';
-import { fields, flag, optional, text, usually } from '../requests/fields.ts';
+import { fields, flag, optional, string, withDefault } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
 import { visible } from '../requests/vhost-scope.ts';
 import { rabbitName } from '../rows/node-names.ts';
@@ -109,7 +109,7 @@ const secret = action(
     );
     return ok({ ...orRefuse(found) });
   },
-  fields({ endpoint: optional(text), key: optional(text), renew: usually(false, flag) }),
+  fields({ endpoint: optional(string), key: optional(string), renew: withDefault(false, flag) }),
 );
 
 const resume = changeWork('shovels', 'resume');

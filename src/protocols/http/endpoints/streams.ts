@@ -3,7 +3,7 @@ import { order } from '../../../broker/session/declaring/queue-orders.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, optional, table, text, whole } from '../requests/fields.ts';
+import { fields, integer, optional, string, table } from '../requests/fields.ts';
 import { badRequest, refusalOf } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { findQueue, orderQueue } from './queues.ts';
@@ -24,7 +24,7 @@ const declareSuperStream = action(
     if (error !== undefined) throw error.code === 'exists' ? badRequest(error.text) : refusalOf(error);
     return NO_CONTENT;
   },
-  fields({ partitions: optional(whole(1, PARTITIONS_MAX)), 'binding-keys': optional(text), arguments: table }),
+  fields({ partitions: optional(integer(1, PARTITIONS_MAX)), 'binding-keys': optional(string), arguments: table }),
 );
 
 const listOffsets = action('management', async (call: Call) => {

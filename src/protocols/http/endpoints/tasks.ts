@@ -11,13 +11,13 @@ import {
   type FieldValues,
   fields,
   flag,
+  integer,
   listOf,
   oneOf,
   optional,
-  text,
-  texts,
-  usually,
-  whole,
+  string,
+  strings,
+  withDefault,
 } from '../requests/fields.ts';
 import { badRequest, notFound, refusalOf, unavailable } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
@@ -50,13 +50,13 @@ const taskJson = ({ vhost, id, order, endedMs, ...task }: TaskStatus) => ({
 const WANTED = {
   ...SEARCH_FIELDS,
   also: optional(listOf(fields(SEARCH_FIELDS))),
-  count: optional(whole(0)),
-  positions: optional(texts),
-  shown: optional(text),
+  count: optional(integer(0)),
+  positions: optional(strings),
+  shown: optional(string),
 } as const;
 const CHOICE = {
   ...WANTED,
-  rate: optional(whole(1, 1_000_000)),
+  rate: optional(integer(1, 1_000_000)),
 } as const;
 
 type Chosen = FieldValues<typeof CHOICE>;
@@ -97,7 +97,7 @@ const redrive = action(
     const order = { ...orderOf(call), withoutExpiration: call.body.without_expiration };
     return begun(call, orRefuse(await call.management.redrives.redrive(order)));
   },
-  fields({ to: optional(text), without_expiration: usually(false, flag), ...CHOICE }),
+  fields({ to: optional(string), without_expiration: withDefault(false, flag), ...CHOICE }),
 );
 
 /** With `wait`, answers when the messages are moved or the time limit is reached. Otherwise starts a task and answers with it. */
@@ -116,7 +116,7 @@ const move = action(
       ...(problem === undefined ? {} : { problem: brokerErrorText(problem) }),
     });
   },
-  fields({ to: text, wait: usually(true, flag), ...CHOICE }),
+  fields({ to: string, wait: withDefault(true, flag), ...CHOICE }),
 );
 
 /** Builds the order for a bulk operation that has no target queue. The caller needs the read permission, as for consuming messages. */
@@ -146,7 +146,7 @@ const retry = action(
       call,
       orRefuse(await call.management.redrives.retry({ ...orderWithin(call), requestId: call.body.request_id })),
     ),
-  fields({ ...WANTED, request_id: optional(text) }),
+  fields({ ...WANTED, request_id: optional(string) }),
 );
 
 function takenJson({ row, state }: DryRunPage['taken'][number]) {
@@ -172,14 +172,14 @@ const dryRun = action(
   },
   fields({
     operation: oneOf('delete', 'redrive', 'move', 'retry'),
-    to: optional(text),
-    after: optional(text),
-    list: optional(whole(0)),
+    to: optional(string),
+    after: optional(string),
+    list: optional(integer(0)),
     ...CHOICE,
     // The request of each operation is valid here, too.
     wait: optional(flag),
     without_expiration: optional(flag),
-    request_id: optional(text),
+    request_id: optional(string),
   }),
 );
 

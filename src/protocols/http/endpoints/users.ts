@@ -6,7 +6,7 @@ import { splitNames } from '../../../lib/typed-values.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { type Field, fields, oneOf, optional, pairs, text, texts, usually } from '../requests/fields.ts';
+import { type Field, fields, oneOf, optional, pairs, string, strings, withDefault } from '../requests/fields.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { mustBeNew } from '../requests/only-new.ts';
 import { badRequest, notFound, refusalOf } from '../requests/refusal.ts';
@@ -49,20 +49,20 @@ export function findUser({ management, path }: Call): UserRecord {
 
 /** Tags as a list, or as names separated by commas. */
 export const tags: Field<readonly string[]> = (value, name) => {
-  const list = typeof value === 'string' ? splitNames(value) : texts(value, name);
+  const list = typeof value === 'string' ? splitNames(value) : strings(value, name);
   return list.filter(tag => tag !== '');
 };
 
 /** The patterns of a permission. */
-export const permission = fields({ configure: text, write: text, read: text });
+export const permission = fields({ configure: string, write: string, read: string });
 
 const userBody = fields({
   tags: optional(tags),
-  password: optional(text),
-  password_hash: optional(text),
-  hashing_algorithm: usually(HASHINGS[0], oneOf(...HASHINGS)),
+  password: optional(string),
+  password_hash: optional(string),
+  hashing_algorithm: withDefault(HASHINGS[0], oneOf(...HASHINGS)),
   /** Permissions of a new user by vhost. An existing user keeps its permissions, as in RabbitMQ. */
-  permissions: usually([], pairs(permission)),
+  permissions: withDefault([], pairs(permission)),
 });
 
 const putUser = action(
@@ -123,7 +123,7 @@ const deleteUsers = action(
     }
     return NO_CONTENT;
   },
-  fields({ users: texts }),
+  fields({ users: strings }),
 );
 
 /** Shows the steps of a login with each method, and the resulting permissions. */
@@ -147,7 +147,7 @@ const explainLogin = action(
         .map(({ user, vhost, configure, write, read }) => ({ user, vhost, configure, write, read })),
     });
   },
-  fields({ password: optional(text) }),
+  fields({ password: optional(string) }),
 );
 
 export const USERS = declared({

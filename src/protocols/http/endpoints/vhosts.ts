@@ -5,7 +5,7 @@ import type { QueueSums } from '../../../http-api/queues.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, flag, oneOf, optional, text } from '../requests/fields.ts';
+import { fields, flag, oneOf, optional, string } from '../requests/fields.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { notFound } from '../requests/refusal.ts';
 import { compareTexts } from '../requests/vhost-scope.ts';
@@ -101,7 +101,7 @@ const putVhost = action(
   },
   fields({
     tracing: optional(flag),
-    description: optional(text),
+    description: optional(string),
     tags: optional(tags),
     default_queue_type: optional(oneOf(...DEFAULT_QUEUE_TYPES, 'undefined', '')),
   }),

@@ -31,7 +31,7 @@ const described = <Value>(
 const wrong = (value: unknown, name: string, wanted: string) =>
   badRequest(value === undefined ? `${name} is missing` : `${name} must be ${wanted}`);
 
-export const text: Field<string> = described({ type: 'string' }, (value, name) => {
+export const string: Field<string> = described({ type: 'string' }, (value, name) => {
   if (typeof value === 'string') return value;
   throw wrong(value, name, 'a string');
 });
@@ -42,7 +42,7 @@ export const flag: Field<boolean> = described({ type: 'boolean' }, (value, name)
   throw wrong(value, name, 'true or false');
 });
 
-export const whole = (min = Number.MIN_SAFE_INTEGER, max = Number.MAX_SAFE_INTEGER): Field<number> =>
+export const integer = (min = Number.MIN_SAFE_INTEGER, max = Number.MAX_SAFE_INTEGER): Field<number> =>
   described({ type: 'integer', minimum: min, maximum: max }, (value, name) => {
     const number = typeof value === 'string' && /^-?\d{1,16}$/.test(value) ? Number(value) : value;
     if (typeof number === 'number' && Number.isInteger(number) && number >= min && number <= max) return number;
@@ -71,9 +71,9 @@ export const oneOf = <Choice extends string>(...choices: readonly Choice[]): Fie
     return found;
   });
 
-const TEXTS = { type: 'array', items: { type: 'string' } };
+const STRINGS = { type: 'array', items: { type: 'string' } };
 
-export const texts: Field<readonly string[]> = described(TEXTS, (value, name) => {
+export const strings: Field<readonly string[]> = described(STRINGS, (value, name) => {
   if (Array.isArray(value) && value.every(item => typeof item === 'string')) return value;
   throw wrong(value, name, 'a list of strings');
 });
@@ -150,12 +150,12 @@ export const optional = <Value>(field: Field<Value>): Field<Value | undefined> =
   );
 
 /** A field with a default value. */
-export const usually = <Value>(usual: Value, field: Field<Value>): Field<Value> =>
-  described(field.schema, (value, name) => optional(field)(value, name) ?? usual, true);
+export const withDefault = <Value>(byDefault: Value, field: Field<Value>): Field<Value> =>
+  described(field.schema, (value, name) => optional(field)(value, name) ?? byDefault, true);
 
 /** Reads the condition of a deletion from a query. An invalid one is refused, because ignoring it would delete more. */
 export const condition = (query: Readonly<Record<string, string>>, name: string): boolean =>
-  usually(false, flag)(query[name], name);
+  withDefault(false, flag)(query[name], name);
 
 type Shape = Readonly<Record<string, Field<unknown>>>;
 

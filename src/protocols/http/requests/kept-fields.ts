@@ -4,7 +4,7 @@ import { statesNamed } from '../../../admin/messages/state-names.ts';
 import type { TrackedState } from '../../../broker/operators/queued-jobs.ts';
 import type { StreamRange } from '../../../broker/operators/stream-search.ts';
 import { jobStateNamed } from '../../../http-api/job-states.ts';
-import { type Field, type FieldValues, flag, number, optional, text, texts } from './fields.ts';
+import { type Field, type FieldValues, flag, number, optional, string, strings } from './fields.ts';
 import { badRequest } from './refusal.ts';
 import { headerOrder, SEARCH_FIELDS, stateFilter } from './search-fields.ts';
 
@@ -15,7 +15,7 @@ const offsets: Field<readonly StreamRange[]> = (value, name) => {
 };
 
 const states: Field<readonly TrackedState[]> = (value, name) =>
-  texts(value, name).flatMap(one => statesNamed(jobStateNamed(stateFilter(one, name))));
+  strings(value, name).flatMap(one => statesNamed(jobStateNamed(stateFilter(one, name))));
 
 /** Conditions for the messages of a stream or a history. */
 export const KEPT_FIELDS = {
@@ -31,7 +31,7 @@ export const KEPT_FIELDS = {
   states: optional(states),
   without_states: optional(states),
   states_at: optional(number),
-  done_by: optional(text),
+  done_by: optional(string),
   without_polls: optional(flag),
 } as const;
 

@@ -1,7 +1,17 @@
 import { parseInstant } from '../../../admin/messages/instant.ts';
 import type { SearchOrder } from '../../../admin/messages/search-order.ts';
 import { STATE_FILTERS } from '../../../http-api/job-states.ts';
-import { exactObject, type Field, type FieldValues, flag, number, oneOf, optional, text, usually } from './fields.ts';
+import {
+  exactObject,
+  type Field,
+  type FieldValues,
+  flag,
+  number,
+  oneOf,
+  optional,
+  string,
+  withDefault,
+} from './fields.ts';
 import { badRequest } from './refusal.ts';
 
 const SECOND_MS = 1_000;
@@ -48,19 +58,19 @@ export const stateFilter = oneOf(...STATE_FILTERS);
 
 /** Conditions for the messages of a queue. */
 export const SEARCH_FIELDS = {
-  where: usually({}, headers),
-  key: optional(text),
+  where: withDefault({}, headers),
+  key: optional(string),
   older_than: optional(seconds),
   newer_than: optional(seconds),
-  reason: optional(text),
-  text: optional(text),
+  reason: optional(string),
+  text: optional(string),
   since: optional(time),
   until: optional(time),
   match: optional(oneOf('part')),
-  failure: optional(text),
-  failed_in: optional(text),
+  failure: optional(string),
+  failed_in: optional(string),
   exact: optional(flag),
-  name: optional(text),
+  name: optional(string),
   job_state: optional(stateFilter),
 } as const;
 

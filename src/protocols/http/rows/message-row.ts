@@ -4,7 +4,7 @@ import type { Payload } from '../../../http-api/jobs.ts';
 import { attempt } from '../../../lib/attempt.ts';
 import type { Death } from '../../../message/first-life.ts';
 import type { BasicProperties } from '../../../message/properties.ts';
-import { table, text, whole } from '../requests/fields.ts';
+import { integer, string, table } from '../requests/fields.ts';
 import { tableJson } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
 
@@ -47,11 +47,11 @@ export function propertiesOf(json: Readonly<Record<string, unknown>>, author: Au
   return properties;
 }
 
-const octet = whole(0, 255);
-const seconds = whole(0);
+const octet = integer(0, 255);
+const seconds = integer(0);
 
 function shortText(name: string, value: unknown): string {
-  const given = text(value, name);
+  const given = string(value, name);
   if (Buffer.byteLength(given) > TEXT_BYTES_MAX) throw badRequest(`${name} has more than ${TEXT_BYTES_MAX} bytes`);
   return given;
 }

@@ -4,7 +4,7 @@ import { ENDPOINTS } from '../../../../src/protocols/http/endpoints.ts';
 import { openApi } from '../../../../src/protocols/http/open-api.ts';
 import { QUERY_PARAMETERS } from '../../../../src/protocols/http/query-parameters.ts';
 import { action, NO_CONTENT } from '../../../../src/protocols/http/requests/endpoint.ts';
-import { fields, flag, optional, text, whole } from '../../../../src/protocols/http/requests/fields.ts';
+import { fields, flag, integer, optional, string } from '../../../../src/protocols/http/requests/fields.ts';
 import { httpContract } from '../../../harness/clients/http-contract.ts';
 
 const responses = {
@@ -13,7 +13,7 @@ const responses = {
 };
 
 it('describes the parameters, the tag and the fields of a request', () => {
-  const body = fields({ name: text, count: whole(1, 9), force: optional(flag) });
+  const body = fields({ name: string, count: integer(1, 9), force: optional(flag) });
   const described = openApi(
     {
       '/moves/:vhost': {

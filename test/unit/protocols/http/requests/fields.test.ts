@@ -5,49 +5,49 @@ import {
   type Field,
   fields,
   flag,
+  integer,
   object,
   oneOf,
   optional,
+  string,
+  strings,
   table,
-  text,
-  texts,
-  usually,
-  whole,
+  withDefault,
 } from '../../../../../src/protocols/http/requests/fields.ts';
 
 const read = (field: Field<unknown>, value: unknown): unknown => fields({ it: field }).read({ it: value }).it;
 
 describe('a value of a body', () => {
   it.each<readonly [string, Field<unknown>, unknown, unknown]>([
-    ['text', text, '5', '5'],
+    ['text', string, '5', '5'],
     ['flag', flag, false, false],
     ['flag as rabbitmqadmin sends it', flag, 'true', true],
-    ['number', whole(0), 5, 5],
-    ['number as rabbitmqadmin sends it', whole(), '-1', -1],
+    ['number', integer(0), 5, 5],
+    ['number as rabbitmqadmin sends it', integer(), '-1', -1],
     ['choice', oneOf('a', 'b'), 'b', 'b'],
-    ['list', texts, ['a'], ['a']],
+    ['list', strings, ['a'], ['a']],
     ['object as PHP sends it', object, [], {}],
     ['table that is not there', table, null, new Map()],
     ['null where anything may be', anything, null, null],
-    ['missing one', optional(text), undefined, undefined],
-    ['null for a missing one', usually('usual', text), null, 'usual'],
-    ['empty one', usually('usual', text), '', ''],
+    ['missing one', optional(string), undefined, undefined],
+    ['null for a missing one', withDefault('usual', string), null, 'usual'],
+    ['empty one', withDefault('usual', string), '', ''],
   ])('may be a %s', (_name, field, value, expected) => {
     expect(read(field, value)).toEqual(expected);
   });
 
   it.each<readonly [string, Field<unknown>, unknown, string]>([
-    ['nothing', text, undefined, 'it is missing'],
-    ['null for a text', text, null, 'it must be a string'],
-    ['a number for a text', optional(text), 5, 'it must be a string'],
+    ['nothing', string, undefined, 'it is missing'],
+    ['null for a text', string, null, 'it must be a string'],
+    ['a number for a text', optional(string), 5, 'it must be a string'],
     ['a number for a flag', flag, 1, 'it must be true or false'],
-    ['a flag for a number', whole(), true, 'it must be a whole number'],
-    ['an empty text for a number', whole(), '', 'it must be a whole number'],
-    ['a part of a number', whole(0), 1.5, 'it must be a whole number, at least 0'],
-    ['too much', whole(0, 255), 256, 'it must be a whole number from 0 to 255'],
+    ['a flag for a number', integer(), true, 'it must be a whole number'],
+    ['an empty text for a number', integer(), '', 'it must be a whole number'],
+    ['a part of a number', integer(0), 1.5, 'it must be a whole number, at least 0'],
+    ['too much', integer(0, 255), 256, 'it must be a whole number from 0 to 255'],
     ['another choice', oneOf('a', 'b'), 'c', 'it must be a or b'],
-    ['a text for a list', texts, 'a', 'it must be a list of strings'],
-    ['a list of numbers', texts, [1], 'it must be a list of strings'],
+    ['a text for a list', strings, 'a', 'it must be a list of strings'],
+    ['a list of numbers', strings, [1], 'it must be a list of strings'],
     ['a list for an object', object, [1], 'it must be an object'],
     ['a text for a table', table, 'x', 'arguments must be an object'],
   ])('is refused: %s', (_name, field, value, reason) => {
@@ -60,7 +60,7 @@ describe('a value of a body', () => {
 });
 
 it('is not found in what every object has', () => {
-  expect(fields({ constructor: optional(text) }).read({})).toEqual({ constructor: undefined });
+  expect(fields({ constructor: optional(string) }).read({})).toEqual({ constructor: undefined });
 });
 
 describe('base64', () => {
