@@ -26,9 +26,9 @@ export function auditedDependencies(deps: ManagementDependencies, by: Actor): Ma
 const auditedAsk =
   (ask: AskLeader, by: Actor): AskLeader =>
   async (name, of, request) => {
-    const answer = await ask(name, of, request);
-    if (LEADER_QUERIES[name].shows(request as never) !== 'bodies') return answer;
-    const { rows = [] } = (answer ?? {}) as { readonly rows?: readonly { readonly source?: Asked }[] };
+    const response = await ask(name, of, request);
+    if (LEADER_QUERIES[name].shows(request as never) !== 'bodies') return response;
+    const { rows = [] } = (response ?? {}) as { readonly rows?: readonly { readonly source?: Asked }[] };
     const read = new Map<string, { readonly vhost: string; readonly object: string; messages: number }>();
     for (const { source = of } of rows) {
       const { vhost = '', name: queue = '' } = source;
@@ -36,7 +36,7 @@ const auditedAsk =
       read.getOrInsertComputed(JSON.stringify([vhost, queue]), create).messages++;
     }
     for (const event of read.values()) by.did({ event: 'messages.read', ...event });
-    return answer;
+    return response;
   };
 
 /** Whether the cluster stores its own work in this component. Operators change this work by requests with events of their own. */

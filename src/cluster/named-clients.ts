@@ -21,7 +21,7 @@ export class NamedClients {
   constructor(node: Pick<ClusterNode, 'calls' | 'peers'>, deps: NamedClientsDependencies) {
     this.#node = node;
     this.#deps = deps;
-    node.calls.answer(CALL, async (clients: readonly ClientName[]) => {
+    node.calls.handle(CALL, async (clients: readonly ClientName[]) => {
       await Promise.all(clients.map(client => deps.displace(client)));
       return true;
     });

@@ -4,7 +4,7 @@ import type { QueueDryRun, ReplayCount, Shown, TaskSearch } from './services.ts'
 
 /** Shared by the command line and the web UI: adds up the pages of a dry run, and builds the texts that describe the result. */
 
-/** The `error` of the answer, with status 409, to a request that would take more than its dry run has shown. */
+/** The `error` of the response, with status 409, to a request that would take more than its dry run has shown. */
 export const MORE_THAN_SHOWN = 'more_than_shown';
 
 export type BulkOperation = 'delete' | 'redrive' | 'move' | 'retry' | 'replay';

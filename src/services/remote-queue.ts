@@ -13,7 +13,7 @@ import { DURABLE, PASSIVE } from './ends/local-end.ts';
 import { reachAlone } from './ends/reach.ts';
 import { isRefused, takerOf } from './ends/remote-end.ts';
 
-/** The maximum time for which an operator waits for a connection, and then for the answer. */
+/** The maximum time for which an operator waits for a connection, and then for the reply. */
 const TIMEOUT_MS = 5_000;
 
 interface Dependencies extends Omit<AmqpConnectionDependencies, 'name'> {
@@ -35,19 +35,19 @@ async function declare(shovel: NameInVhost, definition: ShovelDefinition, deps: 
   if (queue === undefined) return undefined;
   const { queueArguments } = definition.source;
   const request: Method = { name: 'queue.declare', queue, ...DURABLE, arguments: queueArguments, noWait: false };
-  const answers = await Promise.all(brokersOf(definition).map(address => ask(address, request, deps)));
-  return answers.find(answer => !answer.ok && answer.error.isDenied) && queue;
+  const replies = await Promise.all(brokersOf(definition).map(address => ask(address, request, deps)));
+  return replies.find(reply => !reply.ok && reply.error.isDenied) && queue;
 }
 
 async function count(shovel: NameInVhost, definition: ShovelDefinition, deps: Dependencies): Promise<number> {
   const queue = remoteQueueOf(deps.cluster(), shovel, definition);
   if (queue === undefined) return 0;
   const request: Method = { name: 'queue.declare', queue, ...PASSIVE, noWait: false };
-  const answers = await Promise.all(brokersOf(definition).map(address => ask(address, request, deps)));
+  const replies = await Promise.all(brokersOf(definition).map(address => ask(address, request, deps)));
   // Several addresses are usually nodes of one cluster, which all count the same queue.
   return Math.max(
     0,
-    ...answers.map(one => (one.ok && one.value.name === 'queue.declare-ok' ? one.value.messageCount : 0)),
+    ...replies.map(one => (one.ok && one.value.name === 'queue.declare-ok' ? one.value.messageCount : 0)),
   );
 }
 
@@ -70,30 +70,30 @@ async function release(
       ? { name: 'queue.delete', queue, ifUnused: false, ifEmpty: false, noWait: false }
       : { name: 'queue.unbind', queue, exchange, routingKey, arguments: EMPTY_TABLE };
   const releaseAt = async (address: RemoteAddress): Promise<void> => {
-    const answer = await ask(address, request, deps);
-    if (!answer.ok)
+    const reply = await ask(address, request, deps);
+    if (!reply.ok)
       deps.logger.warn(
         { vhost: shovel.vhost, queue },
-        `shovel '${shovel.name}' may have left its queue bound on ${address.shown}; delete it there: ${answer.error.reason}`,
+        `shovel '${shovel.name}' may have left its queue bound on ${address.shown}; delete it there: ${reply.error.reason}`,
       );
   };
   await Promise.all(brokersOf(before).map(releaseAt));
 }
 
 /** `isDenied`: the user lacks the permission for the request. */
-type Answer = Result<ChannelReply, { readonly reason: string; readonly isDenied: boolean }>;
+type Reply = Result<ChannelReply, { readonly reason: string; readonly isDenied: boolean }>;
 
-async function ask(address: RemoteAddress, request: Method, deps: Dependencies): Promise<Answer> {
+async function ask(address: RemoteAddress, request: Method, deps: Dependencies): Promise<Reply> {
   const connectTimeoutMs = Math.min(address.connectTimeoutMs, TIMEOUT_MS);
   const reach = reachAlone({ ...deps, name: 'Warren shovel administration' });
   const reached = await reach({ ...address, connectTimeoutMs }, takerOf({ taken: () => {}, lost: () => {} }));
   if (!reached.ok) return failed({ reason: reached.error, isDenied: false });
   const channel = reached.value;
   const cancel = deps.clock.after(TIMEOUT_MS, () => channel.close());
-  const answer = await channel.ask(request);
+  const reply = await channel.ask(request);
   cancel();
-  if (answer.name !== `${request.name}-ok`)
-    return failed({ reason: channel.giveUp(answer), isDenied: isRefused(answer, 'access-refused') });
+  if (reply.name !== `${request.name}-ok`)
+    return failed({ reason: channel.giveUp(reply), isDenied: isRefused(reply, 'access-refused') });
   channel.close();
-  return succeeded(answer);
+  return succeeded(reply);
 }

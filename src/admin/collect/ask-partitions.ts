@@ -1,4 +1,4 @@
-import type { AnswerOf, LeaderQuery, RequestOf } from '../../broker/operators/leader-queries.ts';
+import type { LeaderQuery, RequestOf, ResponseOf } from '../../broker/operators/leader-queries.ts';
 import { joinedMessageGroups } from '../../broker/operators/long-message-groups.ts';
 import {
   partitionOfPosition,
@@ -13,18 +13,18 @@ import type { FoundPage, QueuedPage, QueuePosition } from '../../broker/operator
 type AskPartition<Name extends LeaderQuery> = (
   partition: number,
   request: RequestOf<Name>,
-) => Promise<AnswerOf<Name> | undefined>;
+) => Promise<ResponseOf<Name> | undefined>;
 
-type WholeAnswers = {
+type CombinedResponses = {
   readonly [Name in LeaderQuery]?: (
     count: number,
     request: RequestOf<Name>,
     ask: AskPartition<Name>,
-  ) => Promise<AnswerOf<Name> | undefined>;
+  ) => Promise<ResponseOf<Name> | undefined>;
 };
 
-/** Combines the answers of the `count` partitions of a queue with `x-parts` (R34). Such a queue has no use for the other queries. */
-export const ANSWERS_OF_PARTITIONS: WholeAnswers = {
+/** Combines the responses of the `count` partitions of a queue with `x-parts` (R34). Such a queue has no use for the other queries. */
+export const RESPONSES_OF_PARTITIONS: CombinedResponses = {
   messages: pageOfPartitions<'messages'>,
   'found-messages': pageOfPartitions<'found-messages'>,
   'failure-groups': pageOfPartitions<'failure-groups'>,
@@ -41,17 +41,17 @@ export const ANSWERS_OF_PARTITIONS: WholeAnswers = {
     return marks && markOfPartitions(marks);
   },
   'last-publish': async (count, request, ask) => {
-    const answers = await askAll(count, partition => ask(partition, request));
-    const [last] = answers?.flatMap(answer => answer.last ?? []).sort((a, b) => b.number - a.number) ?? [];
-    return answers && { last };
+    const responses = await askAll(count, partition => ask(partition, request));
+    const [last] = responses?.flatMap(response => response.last ?? []).sort((a, b) => b.number - a.number) ?? [];
+    return responses && { last };
   },
 };
 
 /**
- * Combines the answers of both partitions of a queue that has moved (R33). Positions ascend over them, and the new one knows the answers to all other
+ * Combines the responses of both partitions of a queue that has moved (R33). Positions ascend over them, and the new one can serve all other
  * queries.
  */
-export const ANSWERS_OF_MOVED: WholeAnswers = {
+export const RESPONSES_OF_MOVED: CombinedResponses = {
   messages: pageOfBoth<'messages'>,
   'found-messages': pageOfBoth<'found-messages'>,
   'failure-groups': pageOfBoth<'failure-groups'>,
@@ -69,7 +69,7 @@ async function longGroups(
   count: number,
   request: RequestOf<'long-groups'>,
   ask: AskPartition<'long-groups'>,
-): Promise<AnswerOf<'long-groups'> | undefined> {
+): Promise<ResponseOf<'long-groups'> | undefined> {
   const asked = { ...request, count: Math.max(GROUPS_MIN, request.count) };
   const counted = (await askAll(count, partition => ask(partition, asked)))?.map(({ found }) => found);
   if (counted === undefined || counted.includes(undefined)) return counted && { found: undefined };
@@ -82,19 +82,19 @@ async function pageOfBoth<Name extends 'messages' | 'found-messages' | 'failure-
   _count: number,
   request: RequestOf<Name>,
   ask: AskPartition<Name>,
-): Promise<AnswerOf<Name> | undefined> {
+): Promise<ResponseOf<Name> | undefined> {
   // `through` is an entry in the log of the new shard. The former one gets no new messages.
   const page = await ask(0, { ...request, through: undefined });
   return page === undefined || page.next !== undefined ? page : ask(1, request);
 }
 
-/** Undefined if a partition does not answer. */
-async function askAll<Answer>(
+/** Undefined if a partition does not respond. */
+async function askAll<Response>(
   count: number,
-  ask: (partition: number) => Promise<Answer | undefined>,
-): Promise<Answer[] | undefined> {
-  const answers = await Promise.all(Array.from({ length: count }, (_, partition) => ask(partition)));
-  return answers.includes(undefined) ? undefined : (answers as Answer[]);
+  ask: (partition: number) => Promise<Response | undefined>,
+): Promise<Response[] | undefined> {
+  const responses = await Promise.all(Array.from({ length: count }, (_, partition) => ask(partition)));
+  return responses.includes(undefined) ? undefined : (responses as Response[]);
 }
 
 /** The pages of one partition follow those of another. A page may be empty although others follow. */
@@ -102,7 +102,7 @@ async function pageOfPartitions<Name extends 'messages' | 'found-messages' | 'fa
   count: number,
   request: RequestOf<Name>,
   ask: AskPartition<Name>,
-): Promise<AnswerOf<Name> | undefined> {
+): Promise<ResponseOf<Name> | undefined> {
   const { from } = request;
   const partition = from === undefined ? 0 : partitionOfPosition(from.position);
   if (partition >= count) return ask(0, { ...request, from: AFTER_ALL });
@@ -115,7 +115,7 @@ async function pageOfPartitions<Name extends 'messages' | 'found-messages' | 'fa
   const rows = page.rows?.map(row => ({ ...row, position: positionInQueue(partition, row.position) }));
   const position = nextIn(partition, count, page.next?.position);
   const next = position === undefined ? undefined : { priority: page.next?.priority ?? PRIORITY_MAX, position };
-  return { ...page, ...(rows && { rows }), next } as AnswerOf<Name>;
+  return { ...page, ...(rows && { rows }), next } as ResponseOf<Name>;
 }
 
 /** The position after a page of this partition, which ends at `next`. Undefined: no partition follows. */

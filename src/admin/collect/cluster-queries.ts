@@ -7,7 +7,7 @@ import { type ClusterListsDependencies, NodeLists } from './cluster-lists.ts';
 import type { StatusCollector } from './cluster-status.ts';
 import { homesOf } from './dead-letter-pages.ts';
 import { DelayedLists } from './delayed-lists.ts';
-import { leaderAnswers } from './leader-answers.ts';
+import { leaderResponses } from './leader-responses.ts';
 import type { MessageGroupCounterDependencies } from './message-group-counter.ts';
 import { type OwnWork, runningLists } from './running-lists.ts';
 
@@ -16,11 +16,11 @@ export interface ClusterQueriesDependencies extends ClusterListsDependencies, Me
   readonly work: OwnWork;
 }
 
-/** Lets this node answer queries of other nodes, and returns the queries that it can ask. */
+/** Lets this node handle queries of other nodes, and returns the queries that it can ask. */
 export function clusterQueries(node: ClusterNode, deps: ClusterQueriesDependencies) {
   const delayed = new DelayedLists(node);
   return {
-    ask: askLeader(node, leaderAnswers(node, deps)),
+    ask: askLeader(node, leaderResponses(node, deps)),
     lists: new NodeLists(node, deps),
     delayed: (exchange, from) => delayed.page(exchange, from),
     shards: () => node.replicas.metadata.machine.shards.groups,

@@ -27,7 +27,7 @@ export class DelayedLists {
 
   constructor(node: ClusterNode) {
     this.#node = node;
-    node.calls.answer('delayed', (call: Call) => this.#answer(call));
+    node.calls.handle('delayed', (call: Call) => this.#answer(call));
   }
 
   async page(exchange: number, from: DelayedCursor = { node: 0, shard: 0, position: 0 }): Promise<DelayedPage> {

@@ -7,7 +7,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import type { IdleConsumer, QueueExplanation } from '../../queue/views/explain.ts';
 import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import type { DueWork } from './due-work.ts';
-import { EXPLAINED_MAX } from './leader-answers.ts';
+import { EXPLAINED_MAX } from './leader-responses.ts';
 
 /** The number of queues between two turns of the event loop (R10). */
 const QUEUES_PER_TURN = 200;

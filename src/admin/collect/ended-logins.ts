@@ -16,7 +16,7 @@ export class EndedLogins {
   constructor(node: ClusterNode, clock: Pick<Clock, 'wallMs'>) {
     this.#node = node;
     this.#clock = clock;
-    node.calls.answer('session-ended', (ended: Ended) => this.#note(ended));
+    node.calls.handle('session-ended', (ended: Ended) => this.#note(ended));
   }
 
   has(id: string): boolean {

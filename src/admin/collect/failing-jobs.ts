@@ -93,7 +93,7 @@ export class FailingJobs {
     const partitions = await Promise.all(asked);
     const series = this.#series.get(attempts) ?? { afterMs: 0, sinceMs: 0 };
     this.#series.set(attempts, series);
-    // A leader that does not answer may have had a success.
+    // A leader that does not respond may have had a success.
     if (!partitions.every(partition => partition !== undefined)) return undefined;
     series.afterMs = Math.max(series.afterMs, attempts.succeededMs, ...partitions.map(one => one.succeededMs));
     if (!this.#onlyFails(attempts)) return undefined;

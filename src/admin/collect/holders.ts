@@ -20,7 +20,7 @@ export class Holders {
     clients: () => { holdersOf(consumers: readonly OwnConsumer[]): OwnHolders } | undefined,
   ) {
     this.#node = node;
-    node.calls.answer('holders', (consumers: readonly OwnConsumer[]) => [...(clients()?.holdersOf(consumers) ?? [])]);
+    node.calls.handle('holders', (consumers: readonly OwnConsumer[]) => [...(clients()?.holdersOf(consumers) ?? [])]);
   }
 
   /** The returned function returns undefined if the consumer's node does not answer or the client has disconnected. */

@@ -84,10 +84,10 @@ export class SwitchoverCoordinator {
     await pause(clock, CHECK_MS);
     const sealed = await until(clock, () => this.#seal(switchover), STEP);
     const offered = typeof sealed === 'object' ? await until(clock, () => this.#offer(sealed, false), STEP) : undefined;
-    const answer = offered ?? (await until(clock, () => this.#offer(switchover, true), ANSWER));
-    if (answer === 'yes') return this.#accepted(switchover);
-    if (answer === 'over') return refusal('the switchover was cancelled');
-    if (answer === undefined)
+    const response = offered ?? (await until(clock, () => this.#offer(switchover, true), ANSWER));
+    if (response === 'yes') return this.#accepted(switchover);
+    if (response === 'over') return refusal('the switchover was cancelled');
+    if (response === undefined)
       return refusal(
         `standby ${name} has not answered, and may have been promoted, so the cluster serves no clients: ${nextSteps(name)}`,
       );
@@ -109,12 +109,12 @@ export class SwitchoverCoordinator {
     const switchover = this.#machine.switchovers.current;
     const standby = standbys.handedTo ?? prepared;
     if (switchover === undefined) return { ok: true, value: { standby, isInDoubt: false } };
-    const answer = await until(this.#deps.clock, () => this.#offer(switchover, true), ANSWER);
-    if (answer === 'yes') {
+    const response = await until(this.#deps.clock, () => this.#offer(switchover, true), ANSWER);
+    if (response === 'yes') {
       const accepted = await this.#accepted(switchover);
       return accepted.ok ? refusal(`standby ${standby} is the primary already: point the clients to it`) : accepted;
     }
-    const lifted = await this.#commit(answer === 'no' ? 'decline' : 'revoke', switchover);
+    const lifted = await this.#commit(response === 'no' ? 'decline' : 'revoke', switchover);
     if (!lifted.ok) return lifted;
     return succeeded({ standby, isInDoubt: this.#machine.switchovers.revoked.includes(switchover.clusterId) });
   }
@@ -138,8 +138,8 @@ export class SwitchoverCoordinator {
   }
 
   async #cancelPreparations(): Promise<readonly string[]> {
-    const answers = await this.#node.calls.all<readonly string[]>('cancel-preparation', null);
-    return answers.flatMap(({ answer = [] }) => answer);
+    const responses = await this.#node.calls.all<readonly string[]>('cancel-preparation', null);
+    return responses.flatMap(({ response = [] }) => response);
   }
 
   /** Clients get no more messages, and finish those that they have. Then publishers are blocked. */
@@ -211,7 +211,7 @@ export class SwitchoverCoordinator {
   }
 
   async #tellAll(preparing: PreparationStep): Promise<boolean> {
-    return (await this.#node.calls.all('prepare-hand-over', preparing)).every(({ answer }) => answer === true);
+    return (await this.#node.calls.all('prepare-hand-over', preparing)).every(({ response }) => response === true);
   }
 
   /** Resolves when this node has applied the step. */
@@ -232,7 +232,7 @@ export class SwitchoverCoordinator {
   async #seal({ to, clusterId, number }: Switchover): Promise<Switchover | 'over' | undefined> {
     if (this.#machine.switchovers.current?.sealedAt === 0) {
       const drained = await this.#node.calls.all('is-drained', number, this.#running());
-      if (drained.every(({ answer }) => answer === true)) await this.#commit('seal', { to, clusterId });
+      if (drained.every(({ response }) => response === true)) await this.#commit('seal', { to, clusterId });
     }
     const { current } = this.#machine.switchovers;
     if (current?.number !== number) return 'over';
@@ -244,10 +244,10 @@ export class SwitchoverCoordinator {
     if (this.#node.standbys.accepted !== undefined) return 'yes';
     if (this.#machine.switchovers.current?.number !== switchover.number) return 'over';
     const offer: Offer = { ...switchover, isWithdrawn };
-    const answer = (await this.#node.calls.call(switchover.to, 'hand-over', offer, ANSWER.forMs)) as
+    const response = (await this.#node.calls.call(switchover.to, 'hand-over', offer, ANSWER.forMs)) as
       | OfferAnswer
       | undefined;
-    return answer === 'not-yet' ? undefined : answer;
+    return response === 'not-yet' ? undefined : response;
   }
 
   /** Ends all nodes of the primary. */

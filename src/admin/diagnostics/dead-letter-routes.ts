@@ -4,7 +4,7 @@ import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { ERROR_SUFFIX } from '../../message/masstransit.ts';
-import { CachedAnswer } from '../lists/cached-answer.ts';
+import { CachedResponse } from '../lists/cached-response.ts';
 
 export interface DeadLetterRoutesDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'router'>;
@@ -29,11 +29,11 @@ const STEPS_PER_TURN = 500;
 /** Finds the queues to which other queues send their dead letters. */
 export class DeadLetterRoutes {
   readonly #deps: DeadLetterRoutesDependencies;
-  readonly #routes: CachedAnswer<Routes>;
+  readonly #routes: CachedResponse<Routes>;
 
   constructor(deps: DeadLetterRoutesDependencies) {
     this.#deps = deps;
-    this.#routes = new CachedAnswer(deps.clock, () => this.#find());
+    this.#routes = new CachedResponse(deps.clock, () => this.#find());
   }
 
   ways(): Promise<Routes> {

@@ -6,7 +6,7 @@ import type { FailedJobs as FailedOfQueue } from '../../http-api/queues.ts';
 import { type Death, lastDeathOf } from '../../message/first-life.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
-import { CachedAnswer } from '../lists/cached-answer.ts';
+import { CachedResponse } from '../lists/cached-response.ts';
 import { lengthOf } from '../messages/job-counts.ts';
 import type { Messages } from '../messages/messages.ts';
 import type { QueueRow } from '../rows/cluster-queries.ts';
@@ -37,7 +37,7 @@ const SOURCES_SHOWN = 3;
  */
 export class FailedQueues {
   readonly #deps: FailedQueuesDependencies;
-  readonly #found: CachedAnswer<readonly FailedQueue[]>;
+  readonly #found: CachedResponse<readonly FailedQueue[]>;
   readonly #counter: FailedJobCounter;
   readonly deadLetters: DeadLetterRoutes;
 
@@ -45,7 +45,7 @@ export class FailedQueues {
     this.#deps = deps;
     this.#counter = new FailedJobCounter(deps.messages, deps.clock);
     this.deadLetters = new DeadLetterRoutes(deps);
-    this.#found = new CachedAnswer(deps.clock, () => this.#find());
+    this.#found = new CachedResponse(deps.clock, () => this.#find());
   }
 
   /** Returns all queues with failed messages, the longest first. */
@@ -93,7 +93,7 @@ export class FailedQueues {
       const { vhost, name } = record;
       const { names: sources, count: sourceCount } = await this.deadLetters.sourcesOf([record], SOURCES_SHOWN);
       const messages = lengthOf(counts);
-      const oldest = new CachedAnswer(this.#deps.clock, () => this.#oldest(record));
+      const oldest = new CachedResponse(this.#deps.clock, () => this.#oldest(record));
       found.push({ vhost, name, messages, sources, sourceCount, oldest: () => oldest.get() });
     }
     return found;

@@ -6,7 +6,7 @@ import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { waitingSchedules } from '../../service-definitions/schedule/progress.ts';
 import { moveIn } from '../../service-definitions/shovel/move.ts';
-import { CachedAnswer } from '../lists/cached-answer.ts';
+import { CachedResponse } from '../lists/cached-response.ts';
 import type { QueueRow } from '../rows/cluster-queries.ts';
 import type { FailedJobs } from './failed-jobs.ts';
 import type { FailedQueues } from './failed-queues.ts';
@@ -36,21 +36,21 @@ interface ProblemListDependencies {
 export class ProblemList {
   readonly #deps: ProblemListDependencies;
   readonly #state: () => Promise<ClusterState>;
-  readonly #findings: CachedAnswer<readonly PlacedFinding[]>;
-  readonly #failed: CachedAnswer<ReadonlySet<string>>;
-  readonly #failedJobs: CachedAnswer<readonly FailedJobs[]>;
-  readonly #idlePolicies: CachedAnswer<readonly Problem[]>;
+  readonly #findings: CachedResponse<readonly PlacedFinding[]>;
+  readonly #failed: CachedResponse<ReadonlySet<string>>;
+  readonly #failedJobs: CachedResponse<readonly FailedJobs[]>;
+  readonly #idlePolicies: CachedResponse<readonly Problem[]>;
   /** The version of the parameters that `#idlePolicies` reflects. */
   #policyVersion = 0;
 
   constructor(deps: ProblemListDependencies, state: () => Promise<ClusterState>) {
     this.#deps = deps;
     this.#state = state;
-    this.#findings = new CachedAnswer(deps.clock, () => this.#findAll(), FINDINGS_KEPT_MS);
-    this.#failedJobs = new CachedAnswer(deps.clock, () => deps.failed.jobs());
-    this.#idlePolicies = new CachedAnswer(deps.clock, () => idlePolicies(deps));
+    this.#findings = new CachedResponse(deps.clock, () => this.#findAll(), FINDINGS_KEPT_MS);
+    this.#failedJobs = new CachedResponse(deps.clock, () => deps.failed.jobs());
+    this.#idlePolicies = new CachedResponse(deps.clock, () => idlePolicies(deps));
     const placesOf = (queues: readonly QueueInVhost[]): ReadonlySet<string> => new Set(queues.map(keyOf));
-    this.#failed = new CachedAnswer(deps.clock, async () => placesOf(await deps.failed.all()), FAILED_KEPT_MS);
+    this.#failed = new CachedResponse(deps.clock, async () => placesOf(await deps.failed.all()), FAILED_KEPT_MS);
   }
 
   /** Returns the problems, errors first. `given` is the state of the cluster, if the caller already has it. */

@@ -4,7 +4,7 @@ import type { LengthLimit } from '../../queue/commands/queue-config.ts';
 import type { QueueCounts } from '../../queue/rules/managing/queue-counts.ts';
 import type { ClusterLists } from '../rows/cluster-queries.ts';
 
-/** `partly full`: only some partitions are full. `unknown`: a leader does not answer. */
+/** `partly full`: only some partitions are full. `unknown`: a leader does not respond. */
 export type Shortage = 'full' | 'partly full' | 'unknown';
 
 export interface RoomDependencies {

@@ -9,7 +9,7 @@ import { isCeleryBroadcast, isCeleryDelayQueue } from '../../broker/topology/cel
 import type { WorkQueue } from '../../http-api/work-queues.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { CachedAnswer } from '../lists/cached-answer.ts';
+import { CachedResponse } from '../lists/cached-response.ts';
 import { bindingRowsOfQueue } from '../lists/topology-rows.ts';
 import { countJobs, lengthOf } from '../messages/job-counts.ts';
 import type { Messages } from '../messages/messages.ts';
@@ -54,16 +54,16 @@ const keyOf = (vhost: string, name: string): string => JSON.stringify([vhost, na
 
 export class WorkQueues {
   readonly #deps: WorkQueuesDependencies;
-  readonly #pairs: CachedAnswer<Pairs>;
+  readonly #pairs: CachedResponse<Pairs>;
   readonly #counter: FailedJobCounter;
-  readonly #shares: CachedAnswer<Shares>;
+  readonly #shares: CachedResponse<Shares>;
 
   constructor(deps: WorkQueuesDependencies) {
     this.#deps = deps;
-    this.#pairs = new CachedAnswer(deps.clock, () => this.#pair());
+    this.#pairs = new CachedResponse(deps.clock, () => this.#pair());
     // Leave out no reason: expired and dropped messages count, too, as they do in the length of an unshared dead-letter queue.
     this.#counter = new FailedJobCounter(deps.messages, deps.clock, new Set());
-    this.#shares = new CachedAnswer(deps.clock, () => this.#countShares());
+    this.#shares = new CachedResponse(deps.clock, () => this.#countShares());
   }
 
   pairs(): Promise<Pairs> {

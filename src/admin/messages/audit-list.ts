@@ -7,7 +7,7 @@ import type { Result } from '../../broker/port/broker.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 
 /** Conditions for events. An absent field matches every event. */
 export interface AuditSearch {
@@ -66,7 +66,7 @@ export class AuditList {
     const { clock } = this.#deps;
     const { sinceMs = 0, untilMs } = search;
     const times = [Math.max(0, sinceMs - CLOCKS_MS), untilMs === undefined ? 0 : untilMs + LATE_MS];
-    const places = await leaderAnswer(this.#deps, 'stream-places', auditStream, { timesMs: times, isRange: true });
+    const places = await queryLeader(this.#deps, 'stream-places', auditStream, { timesMs: times, isRange: true });
     if (!places.ok) return places;
     const [first, last] = places.value.since as [number, number];
     let end = Math.min(before ?? Number.POSITIVE_INFINITY, untilMs === undefined ? places.value.end : last);
@@ -99,7 +99,7 @@ export class AuditList {
         countMax: STEP,
         bytesMax: EVENT_BYTES_MAX,
       };
-      const page = await leaderAnswer(this.#deps, 'stream-page', auditStream, { ...request, isCount: false });
+      const page = await queryLeader(this.#deps, 'stream-page', auditStream, { ...request, isCount: false });
       if (!page.ok) return page;
       const all = page.value.rows.map(row => ({ position: row.position, event: eventIn(row) }));
       found.push(...all.filter(({ event }) => isWanted(event)));

@@ -25,8 +25,8 @@ import { quantityOf, textOf } from '../../message/field-table.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import { FAILED_PARTS_MAX, PARTS_ASKED_MAX, type PartStates } from '../../queue/views/part-states.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
-import { type MessageStates, noAnswer, type StatesGateway } from './message-states.ts';
+import { type MessageStates, noResponse, type StatesGateway } from './message-states.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import { decodedResult } from './result-pieces.ts';
 
 type Dependencies = AskingDependencies & { readonly gateway: StatesGateway; readonly by?: Actor | undefined };
@@ -35,7 +35,7 @@ interface Batch extends Omit<BatchRecord, 'queue'> {
   readonly queue: QueueRecord;
 }
 
-/** The number of final jobs in one answer to a search. */
+/** The number of final jobs in one response to a search. */
 const FINALS_MAX = 100;
 
 /** Returns how far the batch of a job with these states has come. Undefined: it has none that the cluster knows. */
@@ -51,7 +51,7 @@ export async function batchProgress(
   if (batch === undefined) return succeeded(undefined);
   const { queue, id, total } = batch;
   const home = deps.gateway.home(queue.home);
-  if (home === undefined || !(await caughtUp(home))) return noAnswer(queue.name);
+  if (home === undefined || !(await caughtUp(home))) return noResponse(queue.name);
   const progress = { queue: queue.name, id, done: 0, failed: 0, total };
   const failedParts: JobBatch['failed_parts'][number][] = [];
   for await (const page of partsOf(deps, batch)) {
@@ -80,12 +80,12 @@ export async function cancelBatches(
       (await messageStatus(deps.gateway, queue, jobId, how)) !== undefined;
     // The final job would run when its parts are gone. Its mark also stops it if the parent is about to publish it.
     const revocation = { number, isRevoked: true, isSpared: false, freesIdIn: () => false, marksIn: () => true };
-    if (!(await cancel(id, revocation))) return noAnswer(queue.name);
+    if (!(await cancel(id, revocation))) return noResponse(queue.name);
     for await (const page of partsOf(deps, batch)) {
       if (!page.ok) return page;
-      const answered = await Promise.all(page.value.living.map(index => cancel(partIdOf(id, index), true)));
-      if (answered.includes(false)) return noAnswer(queue.name);
-      const messages = answered.length;
+      const confirmations = await Promise.all(page.value.living.map(index => cancel(partIdOf(id, index), true)));
+      if (confirmations.includes(false)) return noResponse(queue.name);
+      const messages = confirmations.length;
       if (messages > 0) deps.by?.did({ event: 'messages.deleted', vhost: queue.vhost, object: queue.name, messages });
     }
   }
@@ -94,7 +94,7 @@ export async function cancelBatches(
 
 async function* partsOf(deps: Dependencies, { queue, id, total }: Batch): AsyncGenerator<Result<PartStates>> {
   for (let first = 0; first < total; first += PARTS_ASKED_MAX)
-    yield await leaderAnswer(deps, 'part-states', queue, { batch: id, first, end: total });
+    yield await queryLeader(deps, 'part-states', queue, { batch: id, first, end: total });
 }
 
 /** A queue keeps the record of a batch about as long as the state of its parent. After that, only the final job tells of the batch. */
@@ -134,7 +134,7 @@ async function storedRecords(
 ): Promise<Result<readonly BatchRecord[]>> {
   const records: BatchRecord[] = [];
   for (const queue of queues) {
-    const page = await leaderAnswer(deps, 'results', queue, { ids: ids.map(id => digestOf(id)) });
+    const page = await queryLeader(deps, 'results', queue, { ids: ids.map(id => digestOf(id)) });
     if (!page.ok) return page;
     for (const result of page.value.found) {
       const record: unknown = attempt(() => JSON.parse(decodedResult(result).body.toString()));
@@ -158,7 +158,7 @@ async function waitingBatches(
     if (settings.of(queue).groupHeader !== BATCH_HEADER || access.queue('read', queue.name) !== undefined) continue;
     let from: QueuePosition | undefined;
     do {
-      const page: Result<FoundPage> = await leaderAnswer(deps, 'found-messages', queue, { ...request, from });
+      const page: Result<FoundPage> = await queryLeader(deps, 'found-messages', queue, { ...request, from });
       if (!page.ok) return page;
       for (const { block } of page.value.rows) {
         const headers = decodeProperties(decodeMessageBlock(block).properties)?.headers;

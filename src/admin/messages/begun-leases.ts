@@ -7,7 +7,7 @@ import type { Result } from '../../broker/port/broker.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { succeeded } from '../../lib/result.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 
 /** All answers are dropped after this time. A worker learns of its lease that much later. */
 const SHARED_MS = 2_000;
@@ -37,7 +37,7 @@ export class BegunLeases {
   async #ask(queue: QueueRecord): Ids {
     const ids = new Set<number>();
     for (const place of placesOf(queue)) {
-      const answer = await leaderAnswer(this.#deps, 'lease-ids', { ...place, isPart: true }, {});
+      const answer = await queryLeader(this.#deps, 'lease-ids', { ...place, isPart: true }, {});
       if (!answer.ok) return answer;
       for (const id of answer.value) ids.add(id);
     }

@@ -5,8 +5,8 @@ import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { succeeded } from '../../lib/result.ts';
 import { jobStates } from './followed-retries.ts';
-import type { AskingDependencies } from './leader-answer.ts';
 import { type MessageStates, QUEUES_MAX, type StatesGateway, tooManyQueues } from './message-states.ts';
+import type { AskingDependencies } from './query-leader.ts';
 
 /** A revocation marks all queues if there are at most this many. Beyond it, most of them belong to other applications. */
 const ALL_MARKED_MAX = 20;

@@ -4,8 +4,8 @@ import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { jobIdOf, retryIdOf } from '../../message/job-id.ts';
 import { jobSearch } from './job-search.ts';
-import type { AskingDependencies } from './leader-answer.ts';
 import { hasEnded, type MessageStates, messageStates, type QueueStatus, type StatesGateway } from './message-states.ts';
+import type { AskingDependencies } from './query-leader.ts';
 
 /**
  * A queue joins the messages of a job whose worker publishes its retries (`message/job-id.ts`). Two kinds of retries are beyond it: those

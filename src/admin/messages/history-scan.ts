@@ -2,7 +2,7 @@ import type { MessageSearch } from '../../broker/operators/message-search.ts';
 import type { QueuedMessageRow } from '../../broker/operators/queued-message.ts';
 import type { StreamRange } from '../../broker/operators/stream-search.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 
 /** The maximum number of messages in one answer of a leader. */
 const PAGE_MESSAGES = 200;
@@ -85,7 +85,7 @@ export class HistoryScan {
   }
 
   async #places(timesMs: number[]) {
-    const places = await leaderAnswer(this.#deps, 'stream-places', this.#history, { timesMs });
+    const places = await queryLeader(this.#deps, 'stream-places', this.#history, { timesMs });
     if (!places.ok) this.#control.silent();
     return places.ok ? places.value : undefined;
   }
@@ -94,7 +94,7 @@ export class HistoryScan {
     const rows: QueuedMessageRow[] = [];
     for (let next = Math.max(0, first); next < end && this.#control.mayGoOn();) {
       const request = { first: next, end, search, countMax: PAGE_MESSAGES, bytesMax, isCount: false };
-      const page = await leaderAnswer(this.#deps, 'stream-page', this.#history, request);
+      const page = await queryLeader(this.#deps, 'stream-page', this.#history, request);
       if (page.ok) rows.push(...page.value.rows);
       else this.#control.silent();
       next = page.ok ? page.value.next : end;

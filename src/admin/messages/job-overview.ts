@@ -30,9 +30,9 @@ import { isLiving } from '../../queue/rules/remembering/tracking.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
 import { countJobs, lengthOf } from './job-counts.ts';
 import type { KeptMessages } from './kept-messages.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import type { QueueStatus } from './message-states.ts';
 import { BROWSED_BODY_BYTES_MAX, type Messages } from './messages.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import { bodyBytesOf, parseMessagePosition, positionText } from './queued-message.ts';
 import { STATE_NAMES, statesNamed } from './state-names.ts';
 import type { StateReads } from './state-reads.ts';
@@ -97,7 +97,7 @@ export class JobOverview {
 
   /** Returns the number of jobs in each state, without reading messages. A job on its way to the dead-letter queue is not counted. */
   async counts(queue: QueueRecord): Promise<Result<JobCounts>> {
-    const markOf = (one: QueueRecord) => leaderAnswer(this.#deps, 'queue-mark', one, { countsDone: one === queue });
+    const markOf = (one: QueueRecord) => queryLeader(this.#deps, 'queue-mark', one, { countsDone: one === queue });
     const letters = this.#queueOf('failed', queue);
     const [own, dead] = await Promise.all([markOf(queue), letters && markOf(letters)]);
     if (!own.ok) return own;

@@ -34,7 +34,7 @@ import { ResultMode } from '../../message/message-block.ts';
 import type { Command } from '../../queue/commands/command-table.ts';
 import { REMEMBERED_MAX } from '../../queue/commands/limits.ts';
 import { storedCancellations, storedEnds } from '../../queue/commands/message-status.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import { decodedResult, piecesOfResult } from './result-pieces.ts';
 import { STORED_BYTES_MAX, TRIES_MAX } from './stored-piece.ts';
 
@@ -64,7 +64,7 @@ export async function* readJobStates(deps: AskingDependencies, queue: QueueRecor
   for (const kind of ['ends', 'attempts', 'marks', 'results'] as const) {
     for (let from: number | undefined = 0; from !== undefined;) {
       const request: JobStatesRequest = { kind, from };
-      const page: Result<JobStatePage> = await leaderAnswer(deps, 'job-states', queue, request, TRIES_MAX);
+      const page: Result<JobStatePage> = await queryLeader(deps, 'job-states', queue, request, TRIES_MAX);
       if (!page.ok) {
         // A deleted queue has no job states.
         if (page.error.code !== 'no-queue') yield page;

@@ -2,10 +2,10 @@ import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { succeeded } from '../../lib/result.ts';
 import { jobStates } from './followed-retries.ts';
-import type { AskingDependencies } from './leader-answer.ts';
 import type { MessageStates, StatesGateway, StatesRequest } from './message-states.ts';
+import type { AskingDependencies } from './query-leader.ts';
 
-/** Where a request names a job, a key stands for the last job with it. A queue answers a query about a key with the id of that job. */
+/** Where a request names a job, a key stands for the last job with it. A queue responds to a query about a key with the id of that job. */
 
 type Dependencies = AskingDependencies & { readonly gateway: StatesGateway };
 

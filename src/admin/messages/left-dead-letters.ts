@@ -6,7 +6,7 @@ import { pause } from '../../lib/clock.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import type { ClusterQueries } from '../rows/cluster-queries.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import { TRIES_MAX } from './stored-piece.ts';
 
 /** The maximum number of deleted queues in a list. */
@@ -101,7 +101,7 @@ export class LeftDeadLetters {
 
   /** A node that is gone has no queues left. */
   async #page(home: QueueHome, from: QueueId): Promise<Result<LeftDeadLetterPage>> {
-    const page = await leaderAnswer(this.#deps, 'left-letters', { home }, { from }, TRIES_MAX);
+    const page = await queryLeader(this.#deps, 'left-letters', { home }, { from }, TRIES_MAX);
     return page.ok || home.kind === 'shard' ? page : { ok: true, value: { rows: [], next: undefined } };
   }
 }

@@ -2,7 +2,7 @@ import type { LeaseRow } from '../../broker/operators/lease-row.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { succeeded } from '../../lib/result.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 
 /** The leases in all partitions of a queue, or the one with this id. */
 export async function queueLeases(
@@ -13,10 +13,10 @@ export async function queueLeases(
   const rows: LeaseRow[] = [];
   let total = 0;
   for (const place of placesOf(queue)) {
-    const answer = await leaderAnswer(deps, 'leases', { ...place, isPart: true }, { id });
-    if (!answer.ok) return answer;
-    rows.push(...answer.value);
-    total += answer.value[0]?.total ?? 0;
+    const response = await queryLeader(deps, 'leases', { ...place, isPart: true }, { id });
+    if (!response.ok) return response;
+    rows.push(...response.value);
+    total += response.value[0]?.total ?? 0;
   }
   return succeeded(rows.map(row => ({ ...row, total })));
 }

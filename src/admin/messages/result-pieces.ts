@@ -1,9 +1,9 @@
-/** A leader answers with the beginning of a result. The rest of a larger one is read in pieces, by the node that needs it. */
+/** A leader responds with the beginning of a result. The rest of a larger one is read in pieces, by the node that needs it. */
 import type { MessageResult, ResultRest } from '../../broker/operators/message-status.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { failed, succeeded } from '../../lib/result.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 
 /** A result whose body is bytes. With `rest`, these are only its beginning. */
 export type ReadResult = Omit<MessageResult, 'body'> & { readonly body: Buffer };
@@ -21,10 +21,10 @@ export async function* piecesOfResult(
   triesMax?: number,
 ): AsyncGenerator<Result<Buffer>> {
   for (let left = bytes; left > 0;) {
-    const answer = await leaderAnswer(deps, 'result-piece', queue, { ...place, bytes: left }, triesMax);
-    if (!answer.ok) return yield answer;
-    if (answer.value.found === undefined) return;
-    const piece = Buffer.from(answer.value.found, 'base64');
+    const response = await queryLeader(deps, 'result-piece', queue, { ...place, bytes: left }, triesMax);
+    if (!response.ok) return yield response;
+    if (response.value.found === undefined) return;
+    const piece = Buffer.from(response.value.found, 'base64');
     left -= piece.length;
     yield succeeded(piece);
   }

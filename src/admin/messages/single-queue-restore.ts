@@ -13,8 +13,8 @@ import { decodeProperties, trackedIdOf } from '../../message/properties.ts';
 import { producerSequenceOf } from '../../message/publish-numbers.ts';
 import { PUBLISHER_RANGES_MAX } from '../../queue/commands/limits.ts';
 import { jobStates } from './followed-retries.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import type { QueueStatus, StatesGateway } from './message-states.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import { type Stored, TRIES_MAX } from './stored-piece.ts';
 
 /**
@@ -99,7 +99,7 @@ export class SingleQueueRestore {
     return results.find(result => !result.ok) ?? { ok: true, value: counts };
   }
 
-  /** Whether the job of a message is lost, as far as the target knows. Undefined: the target has not answered. */
+  /** Whether the job of a message is lost, as far as the target knows. Undefined: the target has not responded. */
   async #isNeeded({ properties }: EarlierMessage): Promise<boolean | undefined> {
     const { allStates, backedUpAtMs = 0 } = this.#single;
     const isJudged = !allStates && this.#deps.gateway.settings.of(this.#queue).track !== undefined;
@@ -148,13 +148,13 @@ export class SingleQueueRestore {
     const { allStates, backedUpAtMs } = this.#single;
     const { track, stream } = this.#deps.gateway.settings.of(this.#queue);
     if (allStates || !backedUpAtMs || track !== undefined || stream !== undefined) return undefined;
-    const mark = await leaderAnswer(this.#deps, 'queue-mark', this.#queue, {}, TRIES_MAX);
+    const mark = await queryLeader(this.#deps, 'queue-mark', this.#queue, {}, TRIES_MAX);
     if (!mark.ok) return mark;
     const messages = mark.value.ready + mark.value.delayed + mark.value.unacked;
     return messages === 0 ? undefined : invalid(untrackedText(this.#queue.name, messages));
   }
 
-  /** Undefined: the target has not answered. */
+  /** Undefined: the target has not responded. */
   async #isKnown(publish: { readonly publisher: number; readonly number: number }): Promise<boolean | undefined> {
     const last = await this.#lastNumber(publish.publisher);
     if (!last.ok) return undefined;
@@ -163,7 +163,7 @@ export class SingleQueueRestore {
 
   #lastNumber(publisher: number): Promise<Result<number>> {
     return this.#lastNumbers.getOrInsertComputed(publisher, async (): Promise<Result<number>> => {
-      const answer = await leaderAnswer(this.#deps, 'last-publish', this.#queue, { publisher }, TRIES_MAX);
+      const answer = await queryLeader(this.#deps, 'last-publish', this.#queue, { publisher }, TRIES_MAX);
       return answer.ok ? { ok: true, value: answer.value.last?.number ?? 0 } : answer;
     });
   }

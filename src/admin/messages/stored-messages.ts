@@ -34,7 +34,7 @@ import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
 import { JobStateStorer, readJobStates } from './job-states.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import { type SingleQueue, SingleQueueRestore } from './single-queue-restore.ts';
 import {
   type BackupLocation,
@@ -87,7 +87,7 @@ export class BackupReader {
   async setByOperator(queue: QueueRecord, counts: OperatorCounts = {}): Promise<Result<SetByOperator | undefined>> {
     const settings = this.#deps.gateway.settings.of(queue);
     const mark =
-      settings.releaseStart !== undefined && (await leaderAnswer(this.#deps, 'queue-mark', queue, {}, TRIES_MAX));
+      settings.releaseStart !== undefined && (await queryLeader(this.#deps, 'queue-mark', queue, {}, TRIES_MAX));
     if (mark && !mark.ok) return mark;
     const stoppedReleases = (mark ? mark.value.stoppedReleases : undefined) ?? [];
     const paused = counts.pausedSinceMs !== undefined;
@@ -131,7 +131,7 @@ export class BackupReader {
     let from: QueuePosition | undefined;
     do {
       const request = { from, countMax: COUNT, skip: 0, bytesMax: PIECE_BYTES, areNoted: true };
-      const page = await leaderAnswer(this.#deps, 'messages', queue, request, TRIES_MAX);
+      const page = await queryLeader(this.#deps, 'messages', queue, request, TRIES_MAX);
       if (!page.ok) {
         yield page;
         return;
@@ -160,7 +160,7 @@ export class BackupReader {
     const { priority, position } = message;
     for (let through = message.block.length; through < message.length;) {
       const request = { from: { priority, position }, countMax: 1, skip: through, bytesMax: PIECE_BYTES };
-      const page = await leaderAnswer(this.#deps, 'messages', queue, request, TRIES_MAX);
+      const page = await queryLeader(this.#deps, 'messages', queue, request, TRIES_MAX);
       const row = page.ok ? page.value.rows[0] : undefined;
       if (row?.position !== position || row.priority !== priority) {
         // A backup goes on after a lost queue, and a restore would append the next message to the pieces of this one.
@@ -357,7 +357,7 @@ async function* readIds(deps: BackupReaderDependencies, queue: QueueRecord): Asy
   for (let round = 0; round < ID_ROUNDS_MAX; round++) {
     const before = places();
     for (let from: number | undefined = 0; from !== undefined;) {
-      const page: Result<KnownIdPage> = await leaderAnswer(deps, 'known-ids', queue, { from }, TRIES_MAX);
+      const page: Result<KnownIdPage> = await queryLeader(deps, 'known-ids', queue, { from }, TRIES_MAX);
       if (!page.ok) {
         yield page;
         return;
@@ -386,7 +386,7 @@ async function* readDeadLetters(
     let from: DeadLetterPosition | undefined = START;
     while (from !== undefined) {
       const request: DeadLetterPageRequest = { from, countMax: COUNT, skip: 0 };
-      const page: Result<WaitingDeadLetterPage> = await leaderAnswer(deps, 'letters', { home }, request, TRIES_MAX);
+      const page: Result<WaitingDeadLetterPage> = await queryLeader(deps, 'letters', { home }, request, TRIES_MAX);
       if (!page.ok) {
         // A node that is gone has no queues left.
         if (home.kind === 'volatile' && !homes().some(other => isSame(home, other))) break;
@@ -399,7 +399,7 @@ async function* readDeadLetters(
         const { queue, number, length, block } = rows.at(-1)!;
         for (let through = block.length; through < length;) {
           const wanted = { from: { queue, number }, countMax: 1, skip: through };
-          const next = await leaderAnswer(deps, 'letters', { home }, wanted, TRIES_MAX);
+          const next = await queryLeader(deps, 'letters', { home }, wanted, TRIES_MAX);
           if (!next.ok) {
             yield next;
             return;

@@ -12,7 +12,7 @@ import { attempt } from '../../lib/attempt.ts';
 import { decoded, encoded, map, number, text } from '../../lib/layout.ts';
 import { failed } from '../../lib/result.ts';
 import { STREAM_NAME_LENGTH_MAX } from '../../queue/commands/limits.ts';
-import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
+import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import { GONE, type StoredPiece, TRIES_MAX } from './stored-piece.ts';
 
 const OFFSETS = map('u16', text(), number('u48'));
@@ -21,7 +21,7 @@ type Pages = AsyncIterable<Result<readonly StoredPiece[]>>;
 
 /** Passes on the pages of a stream. A piece before them has all offsets at 0, and one after them each at the last saved message up to it. */
 export async function* withOffsets(deps: AskingDependencies, stream: QueueRecord, pages: Pages): Pages {
-  const stored = await leaderAnswer(deps, 'stored-offsets', stream, {}, TRIES_MAX);
+  const stored = await queryLeader(deps, 'stored-offsets', stream, {}, TRIES_MAX);
   if (!stored.ok) return yield stored;
   if (stored.value.offsets.length === 0) return yield* pages;
   const ahead = stored.value.offsets.toSorted(([, a], [, b]) => b - a);

@@ -11,9 +11,9 @@ import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties, trackedIdOf } from '../../message/properties.ts';
 import { jobStates } from './followed-retries.ts';
 import { HistoryScan, type Period } from './history-scan.ts';
-import type { AskingDependencies } from './leader-answer.ts';
 import { haveSameAttempts, READS_MAX, withAttempts } from './message-results.ts';
 import { hasEnded, QUEUES_MAX, type QueueStatus, type StatesGateway } from './message-states.ts';
+import type { AskingDependencies } from './query-leader.ts';
 import { type Job, type JobMessage, type Step, stepsOf } from './workflow-steps.ts';
 
 /**

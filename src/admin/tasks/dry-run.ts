@@ -21,8 +21,8 @@ import {
   type RedriveRequest,
   WANTED_MAX,
 } from '../../service-definitions/requests/redrive-request.ts';
-import { type AskingDependencies, leaderAnswer } from '../messages/leader-answer.ts';
 import type { StatesGateway } from '../messages/message-states.ts';
+import { type AskingDependencies, queryLeader } from '../messages/query-leader.ts';
 import { filterWarnings } from './filter-warnings.ts';
 import { type KeyedArrival, withTakenKeys } from './taken-keys.ts';
 
@@ -79,7 +79,7 @@ export async function dryRunPage(
   const search = { ...searchIn(request), isCertain: kind === 'delete' };
   // A real deletion first cuts the matches to `count`, and then skips the running jobs among them. The dry run must do the same.
   const isCut = kind === 'delete' && request.count !== undefined;
-  const page = await leaderAnswer(deps, 'found-messages', source, {
+  const page = await queryLeader(deps, 'found-messages', source, {
     search,
     places: isCut ? places?.slice(0, count) : places,
     from,

@@ -11,8 +11,8 @@ import { failed, succeeded } from '../../lib/result.ts';
 import type { ClearingKind } from '../../service-definitions/requests/clearing-request.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { definitionIn, ownQueuesIn, type RemoteQueues } from '../../service-definitions/shovel/own-queue.ts';
-import { type AskingDependencies, leaderAnswer } from '../messages/leader-answer.ts';
 import type { LeftDeadLetters } from '../messages/left-dead-letters.ts';
+import { type AskingDependencies, queryLeader } from '../messages/query-leader.ts';
 import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
 export interface RemovalsDependencies extends AskingDependencies {
@@ -47,7 +47,7 @@ export class Removals {
     // The entries are read before the counts, so each message that they cover is counted.
     const entries: Record<string, number> = {};
     for (const [key, place] of new Map(queues.flatMap(placesOf).map(place => [homeKey(place), place]))) {
-      const mark = await leaderAnswer(this.#deps, 'queue-mark', { ...place, isPart: true }, {});
+      const mark = await queryLeader(this.#deps, 'queue-mark', { ...place, isPart: true }, {});
       if (!mark.ok) return mark;
       entries[key] = mark.value.entry;
     }
@@ -67,7 +67,7 @@ export class Removals {
     const parsed = shown === undefined ? undefined : parseShown(shown);
     const bound = parsed?.ok ? boundOf(parsed.value, queue) : parsed;
     if (bound?.ok === false) return bound;
-    const mark = () => leaderAnswer(this.#deps, 'queue-mark', queue, {});
+    const mark = () => queryLeader(this.#deps, 'queue-mark', queue, {});
     return succeeded({ name: queue.name, bound: bound?.value, version: this.#deps.gateway.version, mark });
   }
 
@@ -83,7 +83,7 @@ export class Removals {
     for (const record of exchanges) {
       if (!topology.exchange(vhost, record.name)?.delays) continue;
       for (const shard of queries.shards()) {
-        const mark = await leaderAnswer(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
+        const mark = await queryLeader(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
         if (!mark.ok) return mark;
         messages += mark.value.ready + mark.value.delayed + (mark.value.deadLetters ?? 0);
       }

@@ -78,7 +78,7 @@ export class JobQueueAccess {
   #known: Readonly<Record<'named' | 'bound', KnownQueues>> | undefined;
   /** Whether the user may write all job queues, so that no way needs to be followed. */
   #writesAll: boolean | undefined;
-  /** The versions of permissions, parameters and topology for which these answers hold. The counters are replaced with each declaration. */
+  /** The versions of permissions, parameters and topology for which these results hold. The counters are replaced with each declaration. */
   #permissions = -1;
   #parameters = -1;
   #counters: object | undefined;

@@ -40,7 +40,7 @@ export interface SessionScope {
 /** A permission with a cache of its answers. */
 class RememberedAnswers {
   readonly #permission: Permission;
-  readonly #answers: Readonly<Record<Operation, Map<string, boolean>>> = {
+  readonly #decisions: Readonly<Record<Operation, Map<string, boolean>>> = {
     configure: new Map(),
     write: new Map(),
     read: new Map(),
@@ -51,7 +51,7 @@ class RememberedAnswers {
   }
 
   allows(operation: Operation, name: string): boolean {
-    const answers = this.#answers[operation];
+    const answers = this.#decisions[operation];
     let answer = answers.get(name);
     if (answer === undefined) {
       if (answers.size >= REMEMBERED_MAX) answers.clear();
@@ -75,7 +75,7 @@ export class SessionAccess {
   readonly #refused: (reason: string) => void;
   #version = -1;
   #permission: Permission | undefined;
-  #answers: RememberedAnswers | undefined;
+  #decisions: RememberedAnswers | undefined;
   /** Topic permissions by exchange; `undefined` for an exchange without one. */
   readonly #topics = new Map<string, RememberedAnswers | undefined>();
   /** The exchange of the last publish, if its permission does not depend on the routing key. */
@@ -212,7 +212,7 @@ export class SessionAccess {
 
   #allows(operation: Operation, name: string): boolean {
     this.#refresh();
-    return this.#answers?.allows(operation, name) === true;
+    return this.#decisions?.allows(operation, name) === true;
   }
 
   #checkTopic(
@@ -250,6 +250,6 @@ export class SessionAccess {
     const permission = this.#identity.permission(this.#scope.vhost);
     if (permission === this.#permission) return;
     this.#permission = permission;
-    this.#answers = permission && new RememberedAnswers(permission);
+    this.#decisions = permission && new RememberedAnswers(permission);
   }
 }

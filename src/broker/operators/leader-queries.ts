@@ -26,25 +26,25 @@ import type { StreamPage, StreamPageRequest } from './stream-search.ts';
 import type { DeadLetterPageRequest, WaitingDeadLetterPage } from './waiting-dead-letter.ts';
 
 /**
- * The parts of messages that an answer shows. The audit trail records answers that show bodies, and a stack trace counts as one. The rest
- * of a large body follows an answer that is recorded already.
+ * The parts of messages that a response shows. The audit trail records responses that show bodies, and a stack trace counts as one. The rest
+ * of a large body follows a response that is recorded already.
  */
-type Shown<Answer> = Answer extends { readonly rows: readonly { readonly block: Uint8Array }[] }
+type Shown<Response> = Response extends { readonly rows: readonly { readonly block: Uint8Array }[] }
   ? 'properties' | 'bodies' | 'rest'
   : 'nothing' | 'properties';
 
-interface Query<Request, Answer> {
-  readonly shows: (request: Request) => Shown<Answer>;
-  /** See `NodeCalls.answer`. */
+interface Query<Request, Response> {
+  readonly shows: (request: Request) => Shown<Response>;
+  /** See `NodeCalls.handle`. */
   readonly since: number;
   /** Only for the type checker. */
-  readonly answer?: Answer;
+  readonly response?: Response;
 }
 
-const query = <Request, Answer>(
-  shows: Shown<Answer> | ((request: Request) => Shown<Answer>),
+const query = <Request, Response>(
+  shows: Shown<Response> | ((request: Request) => Shown<Response>),
   since = 0,
-): Query<Request, Answer> => ({
+): Query<Request, Response> => ({
   since,
   shows: typeof shows === 'function' ? shows : () => shows,
 });
@@ -52,7 +52,7 @@ const query = <Request, Answer>(
 const bodiesOrProperties = ({ bytesMax }: { readonly bytesMax: number }) => (bytesMax > 0 ? 'bodies' : 'properties');
 
 /**
- * All queries that only the leader of a queue can answer, or the node that has the queue in its memory. `LEADER_ANSWERS` answers them.
+ * All queries that only the leader of a queue can serve, or the node that has the queue in its memory. `leaderResponses` handles them.
  * Nodes of other releases know the queries by these names.
  */
 export const LEADER_QUERIES = {
@@ -137,10 +137,10 @@ export const LEADER_QUERIES = {
   'drop-left-letters': query<{ readonly queues: readonly QueueId[] }, true>('nothing'),
 };
 
-type Questions = typeof LEADER_QUERIES;
-export type LeaderQuery = keyof Questions;
-export type RequestOf<Name extends LeaderQuery> = Parameters<Questions[Name]['shows']>[0];
-export type AnswerOf<Name extends LeaderQuery> = NonNullable<Questions[Name]['answer']>;
+type Queries = typeof LEADER_QUERIES;
+export type LeaderQuery = keyof Queries;
+export type RequestOf<Name extends LeaderQuery> = Parameters<Queries[Name]['shows']>[0];
+export type ResponseOf<Name extends LeaderQuery> = NonNullable<Queries[Name]['response']>;
 
 /** A queue, or all queues of a shard or in the memory of a node. */
 export interface Asked {
@@ -157,4 +157,4 @@ export type AskLeader = <Name extends LeaderQuery>(
   name: Name,
   of: Asked,
   request: RequestOf<Name>,
-) => Promise<AnswerOf<Name> | undefined>;
+) => Promise<ResponseOf<Name> | undefined>;

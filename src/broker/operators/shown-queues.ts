@@ -1,5 +1,5 @@
 /**
- * Messages arrive between a dry run and the request that it prepares. So the dry run answers with the string `shown`, the request carries
+ * Messages arrive between a dry run and the request that it prepares. So the dry run returns the string `shown`, the request carries
  * it back, and the node takes no more. The string holds all that is needed, so any node can follow it, at any later time.
  *
  * For queues, it has the last log entry of each home, by which later messages are recognized, and the number of messages of each queue.

@@ -7,7 +7,7 @@ export interface TaskRow {
   readonly reason: string | undefined;
   /** Undefined if it is not known yet. */
   readonly done: number | undefined;
-  /** The number of answers that the task has got on this node, such as the pages of a search. */
+  /** The number of responses that the task has got on this node, such as the pages of a search. */
   readonly steps: number;
   readonly remarks: readonly string[];
 }

@@ -18,7 +18,7 @@ import type { Connection } from './connection.ts';
 /** The time for which a worker stays after its last job, because it may publish right after the acknowledgement. */
 export const AFTER_LAST_JOB_MS = 100;
 
-/** The time for which an answer of `mustStay` is used. */
+/** The time for which a result of `mustStay` is used. */
 const STAY_CHECK_MS = 500;
 
 /** The workers of a node that stops. */
@@ -27,7 +27,7 @@ export class LastJobs {
   /** `jobs`: the most that the worker had. `idleSinceMs` is undefined while it has one. */
   readonly #workers = new WeakMap<Connection, { readonly jobs: number; readonly idleSinceMs: number | undefined }>();
   readonly #mustStay: () => Promise<boolean>;
-  #stay: { readonly answer: Promise<boolean>; readonly untilMs: number } | undefined;
+  #stay: { readonly result: Promise<boolean>; readonly untilMs: number } | undefined;
 
   constructor(connections: () => Iterable<Connection>, mustStay: () => Promise<boolean>) {
     this.#connections = connections;
@@ -59,8 +59,8 @@ export class LastJobs {
 
   async #sendAway(worker: Connection, nowMs: number): Promise<void> {
     if (this.#stay === undefined || nowMs >= this.#stay.untilMs)
-      this.#stay = { answer: this.#mustStay(), untilMs: nowMs + STAY_CHECK_MS };
-    if (!(await this.#stay.answer)) await worker.sendAway();
+      this.#stay = { result: this.#mustStay(), untilMs: nowMs + STAY_CHECK_MS };
+    if (!(await this.#stay.result)) await worker.sendAway();
   }
 }
 

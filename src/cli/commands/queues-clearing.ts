@@ -4,7 +4,7 @@ import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { COUNT_ONLY, DELETION_FLAGS, deleteWithMessages, printDryRun } from '../lib/deletion.ts';
-import { dryRunAnswer } from '../lib/dry-run-answer.ts';
+import { dryRunResponse } from '../lib/dry-run-response.ts';
 import { JSON_FLAG } from '../lib/list-command.ts';
 import { numbered, reportTask } from '../lib/task-end.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
@@ -60,7 +60,7 @@ async function remove(client: AdminClient, given: Given): Promise<number> {
   if (!flags.has('if-empty'))
     return deleteWithMessages(flags, { what, dryRun: () => dryRun(client, given, 'delete'), remove: removeAsShown });
   // RabbitMQ's condition ignores unacknowledged messages. The bound of a dry run counts them.
-  const { messages = 0, shown } = (await dryRunAnswer(dryRun(client, given, 'delete'), flags)) ?? {};
+  const { messages = 0, shown } = (await dryRunResponse(dryRun(client, given, 'delete'), flags)) ?? {};
   if (messages > 0) throw new AdminError(`${what} in virtual host '${vhostIn(flags)}' is not empty`);
   return flags.has('dry-run') ? printDryRun(flags, 0, what) : removeAsShown(shown);
 }

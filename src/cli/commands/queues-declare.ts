@@ -6,7 +6,7 @@ import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.
 import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
-import { dryRunAnswer } from '../lib/dry-run-answer.ts';
+import { dryRunResponse } from '../lib/dry-run-response.ts';
 import { objectIn } from '../lib/json-argument.ts';
 import { agreeToLosses, LOSS_FLAGS, reportNoChange } from '../lib/policy-warnings.ts';
 import { nameInPath } from '../lib/topology-names.ts';
@@ -21,7 +21,7 @@ async function declareJobQueue(name: string, flags: Given['flags'], queueArgumen
   const shown = (value: unknown): string => (value === undefined ? 'default' : toJsonText(value));
   const path = at('warren/job-queues/:vhost/:queue', vhostIn(flags), name);
   return withAdmin(flags, async client => {
-    const losses = await dryRunAnswer(client.api('POST', `${path}/dry-run`, body), flags);
+    const losses = await dryRunResponse(client.api('POST', `${path}/dry-run`, body), flags);
     const [bound] = await agreeToLosses(losses ? [losses] : [], flags);
     if (flags.has('dry-run')) return reportNoChange();
     const {

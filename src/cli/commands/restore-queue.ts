@@ -41,7 +41,7 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
   };
   const lives = new NewLives(flags.has('repeat-steps'));
   async function* requests() {
-    // The first answer shows that the queue exists.
+    // The first response shows that the queue exists.
     yield target;
     for await (const { kind, bytes } of backup.records()) {
       const messages = kind === 'messages' ? messagesOf(fromBinary(StoreMessagesRequestSchema, bytes)) : [];
@@ -51,15 +51,15 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
   return withAdmin(flags, async client => {
     let [stored, refused, skipped, leftOut] = [0, 0, 0, 0];
     await withProgress(async show => {
-      for await (const answer of client.converse('storeMessages', requests())) {
-        if (answer.leftOut === undefined && (dryRun || !allStates))
+      for await (const response of client.converse('storeMessages', requests())) {
+        if (response.leftOut === undefined && (dryRun || !allStates))
           throw new AdminError(
             'the node runs an earlier release, which would run finished jobs again; ask another node, or add --all-states',
           );
-        leftOut += Number(answer.leftOut ?? 0);
-        stored += Number(answer.messageCount);
-        refused += Number(answer.refused);
-        skipped += Number(answer.skipped);
+        leftOut += Number(response.leftOut ?? 0);
+        stored += Number(response.messageCount);
+        refused += Number(response.refused);
+        skipped += Number(response.skipped);
         show(`restoring messages: ${countText(stored)} so far`);
       }
     }).catch(error => {

@@ -79,9 +79,9 @@ async function restoreAll(backup: OpenBackup, flags: Given['flags']): Promise<nu
           show(`restoring messages: ${percentText(bytes, messageBytes)}, ${countText(messages)} so far`),
       };
       const requests = requestsOf(definitions, { backup, document, hasJobStates: hasStates }, progress);
-      for await (const answer of client.converse('storeMessages', requests)) {
-        messages += Number(answer.messageCount);
-        refused += Number(answer.refused);
+      for await (const response of client.converse('storeMessages', requests)) {
+        messages += Number(response.messageCount);
+        refused += Number(response.refused);
       }
     });
     print(`${countText(messages)} and the definitions of ${backup.name} were restored\n`);
@@ -231,7 +231,7 @@ const brokenOff = ({ file, beganAt }: Restore): string =>
 type Named = { readonly vhost: string; readonly name: string };
 
 /** Undefined if the object of the request does not exist. */
-const ifFound = <Answer>(request: Promise<Answer>): Promise<Answer | undefined> =>
+const ifFound = <Response>(request: Promise<Response>): Promise<Response | undefined> =>
   request.catch(error => {
     if (error instanceof AdminError && error.code === status.NOT_FOUND) return undefined;
     throw error;

@@ -5,7 +5,7 @@ import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from './admin-client.ts';
 import type { FlagSpec, Given } from './arguments.ts';
 import { type Command, complain, EXIT_OK } from './command.ts';
-import { dryRunAnswer } from './dry-run-answer.ts';
+import { dryRunResponse } from './dry-run-response.ts';
 import { agreeToChange, agreeToLosses, reportNoChange } from './policy-warnings.ts';
 import { numbered } from './task-end.ts';
 import { vhostIn } from './vhost-option.ts';
@@ -24,7 +24,10 @@ export async function sendChange(client: AdminClient, change: Change): Promise<v
 
 /** Deletes a shovel. That deletes the queue that it has created, which the command does not name. */
 async function deleteShovel(client: AdminClient, vhost: string, name: string, flags: Given['flags']): Promise<number> {
-  const counted = await dryRunAnswer(client.api('GET', at('warren/shovels/:vhost/:name/removal', vhost, name)), flags);
+  const counted = await dryRunResponse(
+    client.api('GET', at('warren/shovels/:vhost/:name/removal', vhost, name)),
+    flags,
+  );
   const warnings = counted?.messages ? [`the queue of the shovel is deleted with ${numbered(counted.messages)}`] : [];
   const [shown] = await agreeToLosses(
     counted ? [{ ...counted, warnings, deletes_data: warnings.length > 0 }] : [],

@@ -3,7 +3,7 @@ import { printable } from '../../lib/printable.ts';
 import { AdminError } from './admin-error.ts';
 import type { FlagSpec, Given } from './arguments.ts';
 import { EXIT_OK, print } from './command.ts';
-import { dryRunAnswer } from './dry-run-answer.ts';
+import { dryRunResponse } from './dry-run-response.ts';
 import { isAgreed, mayAsk } from './question.ts';
 import { numbered } from './task-end.ts';
 
@@ -33,7 +33,7 @@ interface Deletion {
  */
 export async function deleteWithMessages(flags: Given['flags'], { what, dryRun, remove }: Deletion): Promise<number> {
   if (!flags.has('dry-run') && !mayAsk(flags)) return remove();
-  const counted = await dryRunAnswer(dryRun(), flags);
+  const counted = await dryRunResponse(dryRun(), flags);
   if (counted === undefined) return remove();
   const { messages, shown } = counted;
   if (flags.has('dry-run')) return printDryRun(flags, messages, what);

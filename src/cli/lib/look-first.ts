@@ -85,7 +85,7 @@ async function lookAt(client: AdminClient, given: Given, command: BulkCommand): 
   do {
     const count = typeof request.count === 'number' ? request.count - counts.messages : undefined;
     const page: Fields = { ...withFixedTimes(request, counts), shown: counts.shown, after };
-    const answer =
+    const response =
       operation === 'replay'
         ? await client.api('POST', at('warren/queues/:vhost/:queue/replay', ...place), {
             ...page,
@@ -97,9 +97,9 @@ async function lookAt(client: AdminClient, given: Given, command: BulkCommand): 
             operation,
             count,
           });
-    assert('messages' in answer, 'a dry run has started a replay');
-    counts = addedCounts(counts, answer);
-    after = answer.next;
+    assert('messages' in response, 'a dry run has started a replay');
+    counts = addedCounts(counts, response);
+    after = response.next;
   } while (after !== undefined);
   return counts;
 }

@@ -137,5 +137,5 @@ function cellJson(cell: Cell): string {
 const widthOf = (text: string): number => [...text].length;
 
 /** Formats an answer as one line of JSON, with numbers as numbers, and without names of types. */
-export const objectJson = (answer: object): string =>
-  `${JSON.stringify(answer, (key, value) => (key === '$typeName' ? undefined : typeof value === 'bigint' ? new LongInteger(value) : value))}\n`;
+export const objectJson = (response: object): string =>
+  `${JSON.stringify(response, (key, value) => (key === '$typeName' ? undefined : typeof value === 'bigint' ? new LongInteger(value) : value))}\n`;

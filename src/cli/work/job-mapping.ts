@@ -13,7 +13,7 @@ import { hasUsedOwnAttempts, readOwnRetries } from '../../message/own-retries.ts
 import { shortened } from '../../message/text.ts';
 import { callId } from '../../service-definitions/shovel/webhook-signature.ts';
 import { ID_HEADER, inHeader, JOB_KEY_HEADER, messageHeaders } from '../../services/webhooks/call-headers.ts';
-import type { HandlerAnswer } from './handler-call.ts';
+import type { HandlerResponse } from './handler-call.ts';
 
 export const idOf = (job: Message): string | undefined => job.messageId || job.correlationId || undefined;
 
@@ -33,7 +33,7 @@ export function headersOf(job: Message): Record<string, string> {
 }
 
 /** Returns the acknowledgement of a job, with the body of the handler's response as the job's result. */
-export function acknowledgementWith({ body, headers, mayLackEnd }: HandlerAnswer): Settled {
+export function acknowledgementWith({ body, headers, mayLackEnd }: HandlerResponse): Settled {
   if (body.bytes === 0) return { how: 'ack', pauseMs: 0, reason: '' };
   if (body.bytes > body.start.length)
     return withoutResult(`it ${oversizeText(body.bytes, { bytesMax: body.start.length })}`);

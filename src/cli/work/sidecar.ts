@@ -16,10 +16,10 @@ import type { Broker } from '../../client/queues/broker.ts';
 import { WarrenError } from '../../client/values/errors.ts';
 import { pause, SystemClock } from '../../lib/clock.ts';
 import type { HttpAddress } from '../../service-definitions/shovel/http-address.ts';
-import { ANSWER_TEXT_BYTES, verdictOf } from '../../services/webhooks/answers.ts';
 import { BACKOFF_MS_MAX, SLOW_DOWN_MS_MIN } from '../../services/webhooks/endpoints.ts';
+import { RESPONSE_TEXT_BYTES, verdictOf } from '../../services/webhooks/responses.ts';
 import { inform } from '../lib/command.ts';
-import { connectTo, type HandlerAnswer, post, whyNotListening } from './handler-call.ts';
+import { connectTo, type HandlerResponse, post, whyNotListening } from './handler-call.ts';
 import { acknowledgementWith, failureOf, headersOf, idOf, withOwnDefaults } from './job-mapping.ts';
 
 export interface SidecarOptions {
@@ -217,16 +217,16 @@ export class Sidecar {
     const [id, { holder, number }] = [idOf(job), Message.hold(job)];
     const endWatch = id && holder.cancellations.watch(number, id, close('the job was cancelled'));
     const endLimit = timeoutMs && clock.after(timeoutMs, close(`no answer within ${timeoutMs / 1_000} s`));
-    const answer = await post(socket, address, headersOf(job), job.body, holder.resultBytesMax);
+    const response = await post(socket, address, headersOf(job), job.body, holder.resultBytesMax);
     if (endWatch) endWatch();
     if (endLimit) endLimit();
-    if (answer.ok) return this.#endOf(answer.value);
+    if (response.ok) return this.#endOf(response.value);
     // If the connection was reset and the handler no longer listens, the handler has probably shut down before it accepted the connection,
     // so the job is requeued without a failure. A crash can look the same, so the attempt counts if the job is redelivered, or must not
     // run twice.
-    const mayBeUnread = answer.error.isReset && !job.redelivered && !Message.hold(job).isSingleAttempt;
+    const mayBeUnread = response.error.isReset && !job.redelivered && !Message.hold(job).isSingleAttempt;
     const refusal = mayBeUnread ? await whyNotListening(address) : undefined;
-    return refusal === undefined ? failureOf('retry', answer.error.reason) : this.#giveBack(refusal);
+    return refusal === undefined ? failureOf('retry', response.error.reason) : this.#giveBack(refusal);
   }
 
   /**
@@ -238,17 +238,17 @@ export class Sidecar {
     return GIVEN_BACK;
   }
 
-  #endOf(answer: HandlerAnswer): Settled {
-    const { status, body, headers } = answer;
+  #endOf(response: HandlerResponse): Settled {
+    const { status, body, headers } = response;
     const value = {
       status,
-      text: body.start.toString('utf8', 0, ANSWER_TEXT_BYTES),
+      text: body.start.toString('utf8', 0, RESPONSE_TEXT_BYTES),
       retryAfter: headers['retry-after'],
     };
     const verdict = verdictOf({ ok: true, value }, { address: this.#options.address }, clock.wallMs());
     if (verdict.how === 'settle') {
       this.#slowDownMs = 0;
-      return acknowledgementWith(answer);
+      return acknowledgementWith(response);
     }
     const { how, reason } = verdict;
     if (how === 'later') return { how: 'release', pauseMs: this.#pause(verdict.pauseMs), reason };

@@ -257,9 +257,11 @@ export class Lease {
       progresses: saving.map(({ receipt, value }) => ({ ...value, number: BigInt(receipt) })),
       settles: settles.take(),
     };
-    const answer = await this.#link.call('renewLease', request).then(succeeded, failed<WarrenError>);
-    if (!answer.ok)
-      return answer.error.code === 'TOO_LARGE' && this.#dropLargeResult(reports) ? this.#renew(sentMs) : answer.error;
+    const response = await this.#link.call('renewLease', request).then(succeeded, failed<WarrenError>);
+    if (!response.ok)
+      return response.error.code === 'TOO_LARGE' && this.#dropLargeResult(reports)
+        ? this.#renew(sentMs)
+        : response.error;
     this.#sureUntilMs = sentMs + SURE_MS.long;
     if (this.#state === 'doubted' && this.#isSure) {
       this.#state = 'kept';
@@ -267,7 +269,7 @@ export class Lease {
     }
     this.confirmed(reports.length);
     for (const [i, { resolve, reject }] of saving.entries())
-      answer.value.stored[i] ? resolve() : reject(refusedProgress());
+      response.value.stored[i] ? resolve() : reject(refusedProgress());
     return undefined;
   }
 

@@ -118,12 +118,12 @@ export async function* watchMessage(
   const unread: MessageState[] = [];
   let last: string | undefined;
   let news = Promise.withResolvers<void>();
-  const changed = (answered: JobState): void => {
+  const changed = (response: JobState): void => {
     // Each repetition of the question begins with the present state.
-    const state = { ...stateIn(answered), trackedSince: undefined };
+    const state = { ...stateIn(response), trackedSince: undefined };
     const text = JSON.stringify({
       ...state,
-      progress: state.progress && { ...state.progress, value: answered.progress?.text },
+      progress: state.progress && { ...state.progress, value: response.progress?.text },
     });
     if (text !== last && unread.push(state) > UNREAD_MAX) unread.shift();
     last = text;

@@ -256,7 +256,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   }
 
   async #readArguments(): Promise<void> {
-    // A declaration would create a deleted queue without its options. If it is deleted, or no node answers, the known limit decides.
+    // A declaration would create a deleted queue without its options. If it is deleted, or no node responds, the known limit decides.
     const declared = await this.queue
       .count()
       .then(() => declareJobQueue(this.#broker.link, this.queue.name, {}))

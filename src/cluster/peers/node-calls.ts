@@ -7,17 +7,17 @@ import type { Logger } from '../../lib/logger.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import type { Peers } from './peers.ts';
 
-/** The maximum size of a call, and of each part of an answer, far below the limit of a frame (R8). */
+/** The maximum size of a call, and of each part of a response, far below the limit of a frame (R8). */
 const PART_BYTES = 128 * 1024;
-/** The maximum size of an answer; larger ones are dropped. */
+/** The maximum size of a response; larger ones are dropped. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
-const ANSWER_TIMEOUT_MS = 1_000;
-/** The maximum number of unanswered calls; further calls fail at once. */
+const RESPONSE_TIMEOUT_MS = 1_000;
+/** The maximum number of pending calls; further calls fail at once. */
 const PENDING_MAX = 1_000;
-/** The only call that a node answers for a standby. It changes nothing, and serves `warren status` there. */
+/** The only call that a node handles for a standby. It changes nothing, and serves `warren status` there. */
 const OF_STANDBYS = 'report';
 
-/** Handles a call. The answer must fit into a slice of the event loop (R10), and may be a promise. Undefined: this node cannot answer. */
+/** Handles a call. The response must fit into a slice of the event loop (R10), and may be a promise. Undefined: this node cannot respond. */
 export type NodeCallHandler = (argument: never) => unknown;
 
 export interface NodeCallsDependencies {
@@ -32,11 +32,11 @@ export interface NodeCallsDependencies {
 interface Pending {
   readonly node: NodeId;
   readonly parts: Uint8Array[];
-  readonly resolve: (answer: unknown) => void;
+  readonly resolve: (response: unknown) => void;
 }
 
 /**
- * Requests to one certain node, mostly for operators, with JSON in both directions. Nothing is repeated; without an answer within a second,
+ * Requests to one certain node, mostly for operators, with JSON in both directions. Nothing is repeated; without a response within a second,
  * a call fails.
  *
  * Frames: u32 call number, u8 whether this is the last part, then text. The text of a call is its name, a line feed, and JSON.
@@ -52,21 +52,21 @@ export class NodeCalls {
   }
 
   /** `since`: a version of the release that brought the call. Nodes of earlier releases are not asked, because they would log a warning. */
-  answer<Argument>(name: string, handle: (argument: Argument) => unknown, since = 0): void {
+  handle<Argument>(name: string, handle: (argument: Argument) => unknown, since = 0): void {
     this.#handlers.set(name, { handle, since });
   }
 
-  /** Returns undefined if there is no answer, or the node cannot answer. This node answers itself, too. */
-  async call(node: NodeId, name: string, argument: unknown, timeoutMs = ANSWER_TIMEOUT_MS): Promise<unknown> {
+  /** Returns undefined if there is no response, or the node cannot respond. A node can also call itself. */
+  async call(node: NodeId, name: string, argument: unknown, timeoutMs = RESPONSE_TIMEOUT_MS): Promise<unknown> {
     if (node === this.#deps.self) return this.#handlers.get(name)?.handle(argument as never);
     if (this.isTooEarly(node, name) || this.#pending.size >= PENDING_MAX) return undefined;
     const number = (this.#lastCall % 0xffff_ffff) + 1;
     this.#lastCall = number;
     return new Promise(resolve => {
-      const done = (answer: unknown): void => {
+      const done = (response: unknown): void => {
         cancel();
         this.#pending.delete(number);
-        resolve(answer);
+        resolve(response);
       };
       const cancel = this.#deps.clock.after(timeoutMs, () => done(undefined));
       this.#pending.set(number, { node, parts: [], resolve: done });
@@ -86,22 +86,22 @@ export class NodeCalls {
   }
 
   /** Asks the leader of a queue, like `call`. */
-  async leader<Answer>(home: QueueHome, name: string, argument: unknown): Promise<Answer | undefined> {
+  async leader<Response>(home: QueueHome, name: string, argument: unknown): Promise<Response | undefined> {
     const node = this.leaderOf(home);
-    return node === undefined ? undefined : ((await this.call(node, name, argument)) as Answer | undefined);
+    return node === undefined ? undefined : ((await this.call(node, name, argument)) as Response | undefined);
   }
 
   /** Asks these nodes, or this one and all that are linked to it, like `call`. */
-  all<Answer>(
+  all<Response>(
     name: string,
     argument: unknown,
     nodes: Iterable<NodeId> = [this.#deps.self, ...this.#deps.peers.nodes()],
-    timeoutMs = ANSWER_TIMEOUT_MS,
-  ): Promise<readonly { node: NodeId; answer: Answer | undefined }[]> {
+    timeoutMs = RESPONSE_TIMEOUT_MS,
+  ): Promise<readonly { node: NodeId; response: Response | undefined }[]> {
     return Promise.all(
       Array.from(nodes, async node => ({
         node,
-        answer: (await this.call(node, name, argument, timeoutMs)) as Answer | undefined,
+        response: (await this.call(node, name, argument, timeoutMs)) as Response | undefined,
       })),
     );
   }
@@ -112,7 +112,7 @@ export class NodeCalls {
     const isLast = reader.u8() === 1;
     const part = reader.bytes(reader.remaining);
     if (kind === FrameKind.call) this.#onCall(from, number, part);
-    else this.#onAnswer(from, number, isLast, part);
+    else this.#onResponse(from, number, isLast, part);
   }
 
   #onCall(from: NodeId, number: number, text: Uint8Array): void {
@@ -120,24 +120,24 @@ export class NodeCalls {
     const handle = this.#handlers.get(name)?.handle;
     const parsed = parseJson(argument);
     const isAllowed = name === OF_STANDBYS || this.#deps.peers.link(from)?.peer.isStandby !== true;
-    const answer = parsed !== undefined && isAllowed ? handle?.(parsed as never) : undefined;
+    const response = parsed !== undefined && isAllowed ? handle?.(parsed as never) : undefined;
     if (handle === undefined)
       this.#deps.logger.warn({ peer: from, call: name.slice(0, 40) }, 'unknown request from another node');
-    if (!(answer instanceof Promise)) {
-      this.#answer(from, number, answer);
+    if (!(response instanceof Promise)) {
+      this.#respond(from, number, response);
       return;
     }
-    answer.then(
-      value => this.#answer(from, number, value),
+    response.then(
+      value => this.#respond(from, number, value),
       (err: Error) => this.#deps.logger.error({ err, peer: from, call: name }, 'a request from another node failed'),
     );
   }
 
-  #answer(to: NodeId, number: number, answer: unknown): void {
-    this.#send(to, FrameKind.callAnswer, number, answer === undefined ? EMPTY : utf8Encode(JSON.stringify(answer)));
+  #respond(to: NodeId, number: number, response: unknown): void {
+    this.#send(to, FrameKind.callAnswer, number, response === undefined ? EMPTY : utf8Encode(JSON.stringify(response)));
   }
 
-  #onAnswer(from: NodeId, number: number, isLast: boolean, part: Uint8Array): void {
+  #onResponse(from: NodeId, number: number, isLast: boolean, part: Uint8Array): void {
     const pending = this.#pending.get(number);
     if (pending?.node !== from) return;
     pending.parts.push(part.slice());

@@ -12,7 +12,7 @@ export interface LeftoversDependencies {
   readonly self: NodeId;
   readonly replicas: Replicas;
   readonly overview: Pick<MemberOverview, 'reports'>;
-  readonly calls: Pick<NodeCalls, 'answer' | 'call' | 'isTooEarly'>;
+  readonly calls: Pick<NodeCalls, 'handle' | 'call' | 'isTooEarly'>;
 }
 
 /**
@@ -30,7 +30,7 @@ export class Leftovers {
       const raft = deps.replicas.driver(group)?.raft;
       return raft?.historyTo(raft.commit);
     };
-    deps.calls.answer(HISTORY, historyOf);
+    deps.calls.handle(HISTORY, historyOf);
   }
 
   tick(nowMs: number): void {

@@ -97,10 +97,10 @@ export class PartitionChanges {
     this.#deps = deps;
     const { calls } = deps;
     this.#handover = new PartitionHandover(deps);
-    calls.answer(MARKS, (held: Pick<HandOver, 'part' | 'step'>) => this.#marks(held));
-    calls.answer(STATE, (partition: QueueId) => this.#state(partition));
-    calls.answer(HAND_OVER, (handOver: HandOver) => this.#handOver(handOver));
-    calls.answer(ASK_REFUSAL, (queue: QueueId) => ({ obstacle: this.#refusals.get(queue) }));
+    calls.handle(MARKS, (held: Pick<HandOver, 'part' | 'step'>) => this.#marks(held));
+    calls.handle(STATE, (partition: QueueId) => this.#state(partition));
+    calls.handle(HAND_OVER, (handOver: HandOver) => this.#handOver(handOver));
+    calls.handle(ASK_REFUSAL, (queue: QueueId) => ({ obstacle: this.#refusals.get(queue) }));
   }
 
   /** Why the partitions of the queue have not changed yet, as far as this is known. */

@@ -49,8 +49,8 @@ export class PartitionHandover {
 
   constructor(deps: Omit<PartitionChangesDependencies, 'logger'>) {
     this.#deps = deps;
-    deps.calls.answer(GROUPS, (asked: GroupsAsked) => this.#messageGroups(asked));
-    deps.calls.answer(DELAYED, (asked: DelayedAsked) => this.#hasManyDelayed(asked));
+    deps.calls.handle(GROUPS, (asked: GroupsAsked) => this.#messageGroups(asked));
+    deps.calls.handle(DELAYED, (asked: DelayedAsked) => this.#hasManyDelayed(asked));
   }
 
   /** Whether a partition would have to wait for too many groups with delayed messages if the queue had `wanted` partitions. */

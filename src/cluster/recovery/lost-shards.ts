@@ -59,7 +59,7 @@ interface ReplicaFacts {
 export interface LostShardsDependencies {
   readonly self: NodeId;
   readonly replicas: Replicas;
-  readonly calls: Pick<NodeCalls, 'answer' | 'call' | 'all'>;
+  readonly calls: Pick<NodeCalls, 'handle' | 'call' | 'all'>;
   readonly overview: Pick<MemberOverview, 'reports'>;
   readonly nodeSession: () => NodeSession | undefined;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
@@ -89,8 +89,8 @@ export class LostShards {
 
   constructor(deps: LostShardsDependencies) {
     this.#deps = deps;
-    deps.calls.answer(REPLICA, (group: GroupId) => this.#replicaOf(group));
-    deps.calls.answer(MOVES, (group: GroupId) => this.#movesAtRisk(group));
+    deps.calls.handle(REPLICA, (group: GroupId) => this.#replicaOf(group));
+    deps.calls.handle(MOVES, (group: GroupId) => this.#movesAtRisk(group));
   }
 
   /** Undefined while the replica is being opened, replaced or deleted, and without an incarnation: the node may not know all shards yet. */
@@ -224,8 +224,8 @@ export class LostShards {
     if (driver.leader === undefined)
       return unavailable('the cluster itself has no majority; start its nodes, or see docs/operate/recovery.md');
     if (machine.shards.get(group) === undefined) return invalid(`there is no shard ${group}; warren status lists them`);
-    const answers = await calls.all<ReplicaFacts>(REPLICA, group);
-    const found = answers.flatMap(({ answer }) => answer ?? []).filter(one => !isFenced || one.isFenced);
+    const responses = await calls.all<ReplicaFacts>(REPLICA, group);
+    const found = responses.flatMap(({ response }) => response ?? []).filter(one => !isFenced || one.isFenced);
     if (hasMajority(found, machine.shards.epochOf(group)))
       return invalid(`shard ${group} has a majority of its replicas, and needs no recovery`);
     // Another choice now would lose what the survivor confirms until it hears of that.
@@ -235,7 +235,7 @@ export class LostShards {
         `${machine.members.get(next.node)!.name} is about to lead shard ${group}, after an earlier recovery`,
       );
     const isRunning = (id: NodeId): boolean =>
-      machine.members.currentIncarnation(id) !== undefined || answers.some(({ node }) => node === id);
+      machine.members.currentIncarnation(id) !== undefined || responses.some(({ node }) => node === id);
     const silent = machine.members.list().find(({ id }) => isRunning(id) && found.every(({ node }) => node !== id));
     if (silent !== undefined)
       return unavailable(`${silent.name} counts as running, but does not answer; try again in 10 seconds, or stop it`);

@@ -76,12 +76,12 @@ export class StateComparison {
   }
 
   received(from: NodeId, group: GroupId, payload: Uint8Array): void {
-    const { index, hash, isQuestion } = decoded(hashFrame, payload);
+    const { index, hash, isQuestion: isQuery } = decoded(hashFrame, payload);
     const replica = this.#deps.replica(group);
     const own = replica?.machine.hashSampleOf(index);
     // A replica that is being filled has no vote, and therefore must not help to outvote another one.
     if (own === undefined || replica?.driver.raft.damaged) return;
-    if (isQuestion) this.#send(from, group, own, false);
+    if (isQuery) this.#send(from, group, own, false);
     if (own.hash !== hash && !this.#comparisons.has(group)) this.#begin(group, index);
     const comparison = this.#comparisons.get(group);
     if (comparison?.index === index) comparison.hashes.set(from, hash);
@@ -127,8 +127,8 @@ export class StateComparison {
     this.#deps.undecided(group, index, voters);
   }
 
-  #send(to: NodeId, group: GroupId, { index, hash }: HashSample, isQuestion: boolean): void {
-    this.#deps.send(to, FrameKind.stateHash, group, encoded(hashFrame, { index, hash, isQuestion }));
+  #send(to: NodeId, group: GroupId, { index, hash }: HashSample, isQuery: boolean): void {
+    this.#deps.send(to, FrameKind.stateHash, group, encoded(hashFrame, { index, hash, isQuestion: isQuery }));
   }
 }
 

@@ -79,7 +79,7 @@ export function suspectIn(reports: Reports): (Slowness & { readonly node: NodeId
   const suspects = [...reports].flatMap(([node, own]) => {
     const others = [...reports.values()].filter(report => report !== own);
     const times = own.verdict === undefined ? TIMES_LATER : TIMES_LATER_STILL;
-    return [lateAnswers(node, own, reports), lateSyncs(own, others)].flatMap(found =>
+    return [lateResponses(node, own, reports), lateSyncs(own, others)].flatMap(found =>
       found !== undefined && found.lateMs > Math.max(LATE_MS_MIN, times * found.othersMs) ? { node, ...found } : [],
     );
   });
@@ -94,7 +94,7 @@ const hasLateness = ({ syncMs, roundTrips }: Report): boolean =>
 export const stallsMore = (one: Report, other: Report): boolean =>
   one.stallMs > Math.max(LATE_MS_MIN / 2, 2 * other.stallMs);
 
-function lateAnswers(node: NodeId, own: Report, reports: Reports): Slowness | undefined {
+function lateResponses(node: NodeId, own: Report, reports: Reports): Slowness | undefined {
   const peers = [...reports].filter(([peer]) => peer !== node);
   const others = peers.map(([, report]) => report);
   const seenMs = peers.map(([peer, { roundTrips }]) => {

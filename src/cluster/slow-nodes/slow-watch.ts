@@ -116,7 +116,7 @@ export class SlowWatch {
   }
 
   /**
-   * Under light traffic, most messages to a leader answer its own, and so arrive while it runs. Regular ones can keep step with its pauses,
+   * Under light traffic, most messages to a leader are replies to its own, and so arrive while it runs. Regular ones can keep step with its pauses,
    * too. So a node that reports late timers gets timestamps at uneven times, as clients send their requests.
    */
   #probeStalling(): void {

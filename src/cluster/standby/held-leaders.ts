@@ -11,7 +11,7 @@ export const HOLD_MS = 100;
 
 export interface HeldLeadersDependencies {
   readonly replicas: () => Replicas;
-  readonly calls: Pick<NodeCalls, 'answer'>;
+  readonly calls: Pick<NodeCalls, 'handle'>;
   readonly clock: Pick<Clock, 'after'>;
   readonly answers: Pick<FollowedAnswers, 'began'>;
 }
@@ -43,8 +43,8 @@ export class HeldLeaders {
 
   constructor(deps: HeldLeadersDependencies) {
     this.#deps = deps;
-    deps.calls.answer('hold', (beginning: BeginRequest) => this.hold(beginning));
-    deps.calls.answer('go-on', (recoveryPoint: number) => this.goOn(recoveryPoint));
+    deps.calls.handle('hold', (beginning: BeginRequest) => this.hold(beginning));
+    deps.calls.handle('go-on', (recoveryPoint: number) => this.goOn(recoveryPoint));
   }
 
   /** Returns the last entries of all groups that this node leads. It applies no later ones until `goOn`. */

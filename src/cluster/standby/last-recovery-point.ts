@@ -2,7 +2,7 @@
  * A recovery point needs a majority of the cluster, and of each shard. So before a node exits that ends one of these, the standbys must get
  * what was confirmed since the last one:
  *
- * 1. Each node holds its publishers until this one has exited, and waits for the answers to their last publishes.
+ * 1. Each node holds its publishers until this one has exited, and waits for the responses to their last publishes.
  * 2. The leader of group 0 names its next recovery point, which therefore has all of these.
  * 3. This node waits until each standby has that recovery point.
  *
@@ -40,7 +40,7 @@ interface HoldRequest {
 }
 
 export interface LastRecoveryPointDependencies {
-  readonly calls: Pick<NodeCalls, 'answer' | 'all' | 'call'>;
+  readonly calls: Pick<NodeCalls, 'handle' | 'all' | 'call'>;
   readonly peers: Pick<Peers, 'link' | 'nodes'>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly maker: Pick<RecoveryPointMaker, 'hurry'>;
@@ -59,8 +59,8 @@ export class LastRecoveryPoint {
 
   constructor(deps: LastRecoveryPointDependencies) {
     this.#deps = deps;
-    deps.calls.answer('hold-publishes', (request: HoldRequest) => this.#hold(request), VERSIONS.v2_0_0);
-    deps.calls.answer('next-recovery-point', () => deps.maker.hurry(), VERSIONS.v2_0_0);
+    deps.calls.handle('hold-publishes', (request: HoldRequest) => this.#hold(request), VERSIONS.v2_0_0);
+    deps.calls.handle('next-recovery-point', () => deps.maker.hurry(), VERSIONS.v2_0_0);
   }
 
   get holdsPublishes(): boolean {
@@ -96,13 +96,13 @@ export class LastRecoveryPoint {
     const request: HoldRequest = { stopping, forMs: exitsInMs };
     const held = await calls.all<HoldReply>('hold-publishes', request, peers.nodes(), Math.min(forMs / 2, STALLED_MS));
     // The node that has ended the majority of a shard has waited for the standbys, or has reported that it could not.
-    if (this.#isStillHeld && held.every(({ answer }) => answer === 'still')) return [];
+    if (this.#isStillHeld && held.every(({ response }) => response === 'still')) return [];
     const number = await this.#poll(endMs, async () =>
-      (await calls.all<number>('next-recovery-point', null)).map(({ answer }) => answer).find(Boolean),
+      (await calls.all<number>('next-recovery-point', null)).map(({ response }) => response).find(Boolean),
     );
     if (number === undefined) return standbys;
     const have = await Promise.all(standbys.map(standby => this.#reaches(standby, number, endMs)));
-    const areHeld = held.every(({ node, answer }) => answer === 'held' || peers.link(node) === undefined);
+    const areHeld = held.every(({ node, response }) => response === 'held' || peers.link(node) === undefined);
     return standbys.filter((_, i) => !(areHeld && have[i]));
   }
 
@@ -113,8 +113,8 @@ export class LastRecoveryPoint {
     if (reached().reachesShards) this.#nextStopMs = clock.monotonicMs() + NEXT_STOP_MS;
     changed();
     const asked = nodeSession()?.askedSoFar();
-    const isAnswered = () => asked?.isAnswered() !== false;
-    return (await until(clock, isAnswered, { forMs: STALLED_MS, everyMs: CHECK_MS })) ? 'held' : 'unanswered';
+    const hasAllResponses = () => asked?.hasAllResponses() !== false;
+    return (await until(clock, hasAllResponses, { forMs: STALLED_MS, everyMs: CHECK_MS })) ? 'held' : 'unanswered';
   }
 
   /** Whether the standby gets this recovery point. One that is down, or is being filled, is not awaited. */
@@ -132,14 +132,14 @@ export class LastRecoveryPoint {
     return true;
   }
 
-  /** Resolves with the first answer, or with undefined if the time is over or the majority is lost. */
-  async #poll<Answer>(endMs: number, ask: () => Promise<Answer | undefined>): Promise<Answer | undefined> {
+  /** Resolves with the first response, or with undefined if the time is over or the majority is lost. */
+  async #poll<Response>(endMs: number, ask: () => Promise<Response | undefined>): Promise<Response | undefined> {
     const { clock, reached } = this.#deps;
     const forMs = Math.min(endMs - clock.monotonicMs(), STALLED_MS);
     const outcome = async () => {
-      const answer = await ask();
-      return answer === undefined && reached().reachesMajority ? undefined : { answer };
+      const response = await ask();
+      return response === undefined && reached().reachesMajority ? undefined : { response };
     };
-    return (await until(clock, outcome, { forMs, everyMs: CHECK_MS }))?.answer;
+    return (await until(clock, outcome, { forMs, everyMs: CHECK_MS }))?.response;
   }
 }

@@ -69,7 +69,7 @@ export class LeaderRounds {
     // One of the others may have become a leader meanwhile.
     void calls.all('go-on', moment, others);
     const held = await calls.all('go-on', moment, leaders, leaderMs);
-    const isHeld = !named.includes(undefined) && held.every(({ answer }) => answer === true);
+    const isHeld = !named.includes(undefined) && held.every(({ response }) => response === true);
     return isHeld ? { atMs, ends: named.flatMap(ends => ends ?? []) } : undefined;
   }
 

@@ -26,7 +26,7 @@ export interface RecoveryPointFollowerDependencies {
   readonly store: Pick<NodeStore, 'recoveryPoints' | 'isShortOfRoom'>;
   readonly shortages: () => Shortages;
   readonly problems?: (() => StandbyState['problems']) | undefined;
-  readonly calls: Pick<NodeCalls, 'answer'>;
+  readonly calls: Pick<NodeCalls, 'handle'>;
   readonly clock: Pick<Clock, 'after'>;
   readonly logger: Pick<Logger, 'warn'>;
 }
@@ -56,7 +56,7 @@ export class RecoveryPointFollower implements FollowedGroups {
   constructor(behindMs: number, deps: RecoveryPointFollowerDependencies) {
     this.#behindMs = behindMs;
     this.#deps = deps;
-    deps.calls.answer('moment', (recoveryPoint: SentRecoveryPoint) => this.#received(recoveryPoint));
+    deps.calls.handle('moment', (recoveryPoint: SentRecoveryPoint) => this.#received(recoveryPoint));
   }
 
   /** Must resolve before the first replica is opened. */

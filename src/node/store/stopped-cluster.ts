@@ -1,5 +1,5 @@
 import { askAllPlaces, type Received } from '../../admin/collect/ask-leader.ts';
-import { backupAnswers } from '../../admin/collect/leader-answers.ts';
+import { backupResponses } from '../../admin/collect/leader-responses.ts';
 import { MessageReader } from '../../admin/collect/message-reader.ts';
 import { exportDefinitions } from '../../admin/definitions/export.ts';
 import { BackupReader } from '../../admin/messages/stored-messages.ts';
@@ -20,7 +20,7 @@ import { workOnDisk } from './recover.ts';
 
 /**
  * The cluster as the data directory of a stopped node has it, for a backup. The machines are those that a promotion or a recovery would
- * continue with, but they exist only in memory, and get no further entry. They answer the queries of a backup in place of the leaders.
+ * continue with, but they exist only in memory, and get no further entry. They serve the queries of a backup instead of the leaders.
  */
 
 /** The backup reports damage itself. */
@@ -70,13 +70,13 @@ export class StoppedCluster {
     this.atMs = atMs;
     this.topology = metadata.topology;
     const topology = () => this.topology;
-    const answers = backupAnswers<StoppedShard>(new MessageReader(topology, clock), () => 0);
+    const responses = backupResponses<StoppedShard>(new MessageReader(topology, clock), () => 0);
     const jobStates = async (shard: StoppedShard, request: Received<'job-states'>) => {
-      const page = await answers['job-states'](shard, request);
+      const page = await responses['job-states'](shard, request);
       // A page ends at a result that cannot be read, because a leader would find a newer one in its place.
       return page.next === request.from ? { ...page, next: request.from + 1 } : page;
     };
-    const all = { ...answers, 'job-states': jobStates };
+    const all = { ...responses, 'job-states': jobStates };
     const askOne = async (name: keyof typeof all, { id, home, isPart }: Parameters<AskLeader>[1], request: object) =>
       all[name](this.#shardOf(home), { ...request, queue: id, isPart } as never);
     const queries = {

@@ -9,7 +9,7 @@ import { ProtocolChoice } from './protocol-choice.ts';
 export interface AmqpServerDeps extends ServerDeps {
   /** Opens the connection of a client that sends the header of AMQP 1.0. */
   readonly openNewer?: OpenConnection;
-  /** Answers a client's request to the HTTP API. Undefined only for a server that runs without a node. */
+  /** Handles a client's request to the HTTP API. Undefined only for a server that runs without a node. */
   readonly askApi?: AskApi;
 }
 

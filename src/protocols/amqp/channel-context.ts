@@ -3,7 +3,7 @@ import type { ReceiptHolder } from '../../message/receipt.ts';
 import type { AmqpError } from './amqp-error.ts';
 import type { AmqpPublish } from './amqp-publish.ts';
 import type { AnnouncedReasons } from './announced-reasons.ts';
-import type { HttpAnswer } from './channel-requests.ts';
+import type { ApiResponse } from './channel-requests.ts';
 import type { ChannelTransaction, TransactionMemory } from './channel-transaction.ts';
 import type { ContentMemory } from './content-memory.ts';
 import type { FrameWriter } from './frame-writer.ts';
@@ -25,7 +25,7 @@ export interface ConnectionFacts {
   readonly contentMemory: ContentMemory;
   readonly receiptHolder: ReceiptHolder;
   /** Asks the HTTP API as the user of the connection. Undefined if the server accepts no requests. */
-  readonly askApi: ((request: AmqpPublish) => Promise<HttpAnswer>) | undefined;
+  readonly askApi: ((request: AmqpPublish) => Promise<ApiResponse>) | undefined;
   /** Returns 22 random characters. */
   generateName(): string;
 }

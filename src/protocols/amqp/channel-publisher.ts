@@ -12,7 +12,7 @@ import { type AmqpError, amqpError, isAmqpError } from './amqp-error.ts';
 import { AmqpPublish } from './amqp-publish.ts';
 import { reasonTag, resultTag } from './announced-reasons.ts';
 import type { ChannelContext } from './channel-context.ts';
-import { answerRequest, isMarkedRenewal, takesRequest } from './channel-requests.ts';
+import { isMarkedRenewal, replyToRequest, takesRequest } from './channel-requests.ts';
 import { ChannelTransaction } from './channel-transaction.ts';
 import { ConfirmLedger } from './confirm-ledger.ts';
 import { ContentAssembler } from './content-assembler.ts';
@@ -186,7 +186,7 @@ export class ChannelPublisher {
 
   /** A request takes effect at once, even inside a transaction. */
   #request(request: AmqpPublish): AmqpError | undefined {
-    return answerRequest(this.#context, request, isAccepted => {
+    return replyToRequest(this.#context, request, isAccepted => {
       // The channel reads no frames during a request, so the next confirm sequence number still belongs to this publish.
       const sequence = this.#confirms?.take();
       if (sequence === undefined) return;

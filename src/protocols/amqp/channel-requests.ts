@@ -1,9 +1,9 @@
 /**
  * A worker needs two calls of the HTTP API, and can make them over AMQP, by publishing to the default exchange: `amq.lease` renews leases
- * (design rule R41), and `amq.job-queue` makes a queue a job queue. The HTTP API's handlers answer them. So both protocols have the same
- * limits and permissions, and this file only passes the request and the answer along.
+ * (design rule R41), and `amq.job-queue` makes a queue a job queue. The HTTP API's handlers serve them. So both protocols have the same
+ * limits and permissions, and this file only passes the request and the reply along.
  *
- * The channel waits for the answer, so it has one request at a time.
+ * The channel waits for the reply, so it has one request at a time.
  */
 
 import type { Identity } from '../../broker/port/identity.ts';
@@ -34,7 +34,7 @@ export interface HttpCall {
 }
 
 /** The HTTP API's response: its status code and its JSON body. */
-export interface HttpAnswer {
+export interface ApiResponse {
   readonly status: number;
   readonly json: string;
 }
@@ -42,7 +42,7 @@ export interface HttpAnswer {
 export type AskApi = (
   client: { readonly identity: Identity; readonly peerAddress: string },
   call: HttpCall,
-) => Promise<HttpAnswer>;
+) => Promise<ApiResponse>;
 
 /** Copies the body, because its buffers are reused (design rule R20). The body for `amq.job-queue` is the name of the queue. */
 export function callOf(vhost: string, request: Pick<AmqpPublish, 'routingKey' | 'body'>): HttpCall {
@@ -79,10 +79,10 @@ export const isMarkedRenewal = (
   decodeProperties(properties)?.type === TAKES_RENEWALS;
 
 /**
- * Makes the call, and sends the answer to the request's `replyTo`. If the client cannot be answered there, it does nothing and returns
- * an error. `decided` is called with the outcome before the answer is sent.
+ * Makes the call, and sends the reply to the request's `replyTo`. If the client cannot get a reply there, it does nothing and returns
+ * an error. `decided` is called with the outcome before the reply is sent.
  */
-export function answerRequest(
+export function replyToRequest(
   context: ChannelContext,
   request: AmqpPublish,
   decided: (isAccepted: boolean) => void,
@@ -101,14 +101,14 @@ export function answerRequest(
     const refused = context.session.checkPublish(reply);
     if (refused !== undefined) return toAmqpError(refused);
   }
-  context.wait(context.askApi!(request), answer => {
-    decided(answer.status === OK);
+  context.wait(context.askApi!(request), response => {
+    decided(response.status === OK);
     if (!replyTo) {
-      if (answer.status !== OK) context.fail(refusalOf(key, answer));
+      if (response.status !== OK) context.fail(refusalOf(key, response));
       return;
     }
-    const headers = new Map<string, FieldValue>([['status', { type: 'int32', value: answer.status }]]);
-    const body = utf8Encode(answer.json);
+    const headers = new Map<string, FieldValue>([['status', { type: 'int32', value: response.status }]]);
+    const body = utf8Encode(response.json);
     const correlation = correlationId === undefined ? {} : { correlationId };
     reply.properties = encodeProperties({ contentType: 'application/json', ...correlation, headers });
     reply.body.push(body);
@@ -120,7 +120,7 @@ export function answerRequest(
   return undefined;
 }
 
-function refusalOf(key: string, { status, json }: HttpAnswer): AmqpError {
+function refusalOf(key: string, { status, json }: ApiResponse): AmqpError {
   const { reason } = JSON.parse(json) as { readonly reason: string };
   return amqpError(status === NOT_AUTHORISED ? 'access-refused' : 'precondition-failed', `${key}: ${reason}`);
 }

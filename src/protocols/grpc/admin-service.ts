@@ -42,13 +42,13 @@ interface Outgoing {
 }
 type Callback = (error: object | null, response?: object) => void;
 
-const answerTo = (callback: Callback) => (ended: Ended) =>
+const respondTo = (callback: Callback) => (ended: Ended) =>
   ended.ok ? callback(null, ended.value) : callback(toServiceError(ended.error));
 
 export function adminServiceImplementation(deps: AdminServiceDependencies): UntypedServiceImplementation {
   const implementation: UntypedServiceImplementation = {
     getStatus: (call: IncomingCall, callback: Callback) => {
-      getStatus(deps, call).then(answerTo(callback), (error: Error) =>
+      getStatus(deps, call).then(respondTo(callback), (error: Error) =>
         callback({ code: status.INTERNAL, details: statusText(error.message) }),
       );
     },
@@ -67,7 +67,7 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
       );
     };
     const handle: handleUnaryCall<never, object> = (call, callback) => {
-      answer(call).then(answerTo(callback), (err: Error) => callback(internalError(name, err)));
+      answer(call).then(respondTo(callback), (err: Error) => callback(internalError(name, err)));
     };
     implementation[name] = handle as UntypedHandleCall;
   }

@@ -22,7 +22,7 @@ import { type CallError, toServiceError } from './status.ts';
 const OPEN_REQUEST_BYTES_MAX = 8 * 1024;
 const STATUS_PATH = grpcMethod(AdminService.method.getStatus).path;
 
-/** Health needs no login. The status checks the login itself, because a node that serves no clients answers, too. */
+/** Health needs no login. The status checks the login itself, because a node that serves no clients responds, too. */
 const isOpen = (path: string): boolean => path.startsWith(`/${Health.typeName}/`) || path === STATUS_PATH;
 
 type Method = ServerMethodDefinition<unknown, unknown>;

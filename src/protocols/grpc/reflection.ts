@@ -50,7 +50,7 @@ export function addReflection(server: Server): void {
 export class Descriptors {
   readonly #files = new Map<string, DescFile>();
   readonly #types: Registry;
-  readonly #answers = new Map<DescFile, Answer>();
+  readonly #responses = new Map<DescFile, Answer>();
 
   constructor() {
     for (const { file } of [...SERVICES, ...ERROR_TYPES]) collect(file, this.#files);
@@ -68,7 +68,7 @@ export class Descriptors {
     // No file has extensions.
     if (found === undefined)
       return { case: 'errorResponse', value: { errorCode: status.NOT_FOUND, errorMessage: 'not found' } };
-    return this.#answers.getOrInsertComputed(found, () => described(found));
+    return this.#responses.getOrInsertComputed(found, () => described(found));
   }
 }
 

@@ -2,7 +2,7 @@
 
 import type { QueryParameters } from './requests/strict-request.ts';
 
-/** Each list that can answer with a page takes these parameters. */
+/** Each list that can return a page takes these parameters. */
 export const PAGING: QueryParameters = {
   page: ['integer', 'The number of the page, starting at 1. Without it, the response is an array of all rows.'],
   page_size: ['integer', 'The number of rows on a page.', 'page'],

@@ -5,7 +5,7 @@ import type { MessageState } from '../commands/message-status.ts';
 import { isLiving, lastStatus } from '../rules/remembering/tracking.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
-/** The number of parts that one question covers, in a few milliseconds. */
+/** The number of parts that one query covers, in a few milliseconds. */
 export const PARTS_ASKED_MAX = 2_000;
 /** The maximum number of failed parts that are described. Further ones are only counted. */
 export const FAILED_PARTS_MAX = 100;

@@ -63,7 +63,7 @@ export class LinkEncryption {
     whenKindIsKnown(socket, kind => {
       if (kind === 'certificate') {
         if (certificates !== undefined) certificates.admit(socket, secured => admitted(secured, false));
-        // An answer that is not TLS makes a caller with `offered` try the next kind.
+        // A response that is not TLS makes a caller with `offered` try the next kind.
         else socket.resume().end('no certificate\n');
       } else if (mode === 'required') {
         refused(`${socket.remoteAddress}`, NO_CERTIFICATE);

@@ -35,7 +35,7 @@ const keyOf = (secret: string): Key => ({
   psk: derive(secret, 'key of links', 32),
 });
 
-/** `unshared`: the other side has answered, but has no key in common, or an earlier release. */
+/** `unshared`: the other side has responded, but has no key in common, or an earlier release. */
 export type SecretProbe =
   | { readonly found: 'secure'; readonly calls: CallSecurity; readonly wantsPlain: boolean }
   | { readonly found: 'unshared' }

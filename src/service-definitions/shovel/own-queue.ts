@@ -51,7 +51,7 @@ export function remoteQueueOf(
   return name && `${name}-${clusterId}${copied ? `-${copied.atMs}` : ''}`;
 }
 
-/** The requests of operators about these queues. A broker that does not answer has no messages, and refuses nothing. */
+/** The requests of operators about these queues. A broker that does not respond has no messages, and refuses nothing. */
 export interface RemoteQueues {
   /** Declares the queue. Resolves with its name if the user in `src-uri` may not do that. */
   declare(shovel: NameInVhost, definition: ShovelDefinition): Promise<string | undefined>;

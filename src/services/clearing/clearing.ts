@@ -80,7 +80,7 @@ export class Clearing extends TaskRun<TakenMessage> {
   /** False: the worker had to stop before there was an answer. */
   async #clear(id: QueueId, index: number): Promise<boolean> {
     const bound = this.#shown && { entries: this.#shown.entries, messagesMax: this.#shown.counts[index]! };
-    return (await this.#tryTo(id, bound)) ?? (await this.answerTo(() => this.#tryTo(id, bound))) ?? false;
+    return (await this.#tryTo(id, bound)) ?? (await this.responseTo(() => this.#tryTo(id, bound))) ?? false;
   }
 
   /** Undefined: the leader of the queue has not answered. */

@@ -55,7 +55,7 @@ export class Deletion extends TaskRun<TakenMessage> {
     const { task, gateway } = this;
     const queue = gateway.topology.queue(task.vhost, task.order.queue);
     if (queue?.id !== this.#request.from) return this.end('failed', `queue '${task.order.queue}' is gone`);
-    const mark = await this.answerTo(() => this.#deps.ask('queue-mark', queue, {}));
+    const mark = await this.responseTo(() => this.#deps.ask('queue-mark', queue, {}));
     if (mark === undefined) return;
     this.doneBefore = Math.max(0, mark.purged - this.#request.leftBefore);
     if (task.isStopped) this.end('stopped');
@@ -69,7 +69,7 @@ export class Deletion extends TaskRun<TakenMessage> {
       const left = count - this.done!;
       if (left <= 0) break;
       const some = places.slice(0, left);
-      const removed = await this.answerTo(() => removeFromPartitions(this.gateway, queue, some));
+      const removed = await this.responseTo(() => removeFromPartitions(this.gateway, queue, some));
       if (removed === undefined) return false;
       this.#removed += removed;
       this.#missed += some.length - removed;
@@ -78,7 +78,7 @@ export class Deletion extends TaskRun<TakenMessage> {
   }
 
   async *#positionsIn(queue: QueueRecord, mark: QueueMark): AsyncGenerator<readonly MessagePosition[]> {
-    const deps = { ask: this.#deps.ask, answerTo: this.answerTo };
+    const deps = { ask: this.#deps.ask, responseTo: this.responseTo };
     const doubted = (doubts: Doubts | undefined): void => {
       this.#doubts = addedDoubts(this.#doubts, doubts);
     };

@@ -105,7 +105,9 @@ export class EarlyRetry extends TaskRun<TakenMessage> {
       countMax,
       bytesMax: 0,
     };
-    const page = await this.answerTo(() => this.#deps.ask('found-messages', gateway.topology.current(queue), request));
+    const page = await this.responseTo(() =>
+      this.#deps.ask('found-messages', gateway.topology.current(queue), request),
+    );
     if (page === undefined) return undefined;
     const [timeHeader, nowMs] = [gateway.settings.deliveryTimeHeader(queue), clock.wallMs()];
     const rows = page.rows.filter(
@@ -130,7 +132,7 @@ export class EarlyRetry extends TaskRun<TakenMessage> {
       done: this.done,
       passed: { next, isUncertain: this.#isUncertain },
     });
-    if (!(await this.answerTo(async () => (await storeWorker(gateway, task, progress())).ok || undefined)))
+    if (!(await this.responseTo(async () => (await storeWorker(gateway, task, progress())).ok || undefined)))
       return false;
     const retried = await retryNow(gateway, queue, rows);
     this.#retried += retried ?? 0;

@@ -12,7 +12,7 @@ export type WantedPosition = MessagePosition & { readonly doubt?: Doubt | undefi
 export async function* wantedPositions(
   queue: Asked,
   { places, through, areReturned, ...wanted }: PlacedRequest & Pick<SearchRequest, 'areReturned'>,
-  { ask, answerTo }: LeaderRequests,
+  { ask, responseTo }: LeaderRequests,
   doubted: (doubts: Doubts | undefined) => void = () => {},
 ): AsyncGenerator<readonly WantedPosition[]> {
   if (places !== undefined) {
@@ -21,7 +21,7 @@ export async function* wantedPositions(
   }
   const request = { search: searchIn(wanted), through, areReturned, countMax: WANTED_MAX, bytesMax: 0 };
   for (let from: FoundPage['next'], isFirst = true; isFirst || from !== undefined; isFirst = false) {
-    const page: FoundPage | undefined = await answerTo(() => ask('found-messages', queue, { ...request, from }));
+    const page: FoundPage | undefined = await responseTo(() => ask('found-messages', queue, { ...request, from }));
     if (page === undefined) return;
     doubted(page.doubts);
     if (page.rows.length > 0) yield page.rows.map(({ position, entry, doubt }) => ({ position, entry, doubt }));

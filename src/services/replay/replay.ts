@@ -102,7 +102,7 @@ export class Replay extends TaskRun<KeptMessage> {
     const { node, incarnation } = gateway.self;
     const before = last === undefined || (last.node === node && last.incarnation === incarnation) ? undefined : last;
     const { publisher } = this.#sequences;
-    const known = await this.answerTo(() => this.#deps.ask('last-publish', target, { publisher, after: before }));
+    const known = await this.responseTo(() => this.#deps.ask('last-publish', target, { publisher, after: before }));
     if (known === undefined) return;
     if (known.last !== undefined) this.#cursor = this.#sequences.placeAfter(known.last);
     this.doneBefore = this.#cursor.done;
@@ -127,7 +127,7 @@ export class Replay extends TaskRun<KeptMessage> {
       {
         clock,
         openSource: async listener => {
-          this.#source = new StreamSource(options, { ask, clock, answerTo: this.answerTo }, listener);
+          this.#source = new StreamSource(options, { ask, clock, responseTo: this.responseTo }, listener);
           return succeeded(this.#source);
         },
         openTarget: listener => this.#openTarget(target, listener),

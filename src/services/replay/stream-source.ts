@@ -127,9 +127,9 @@ export class StreamSource implements PumpSource {
 
   async #pageOf(range: StreamRange): Promise<StreamPage | undefined> {
     if (range.first >= range.end) return undefined;
-    const { ask, answerTo } = this.#deps;
+    const { ask, responseTo } = this.#deps;
     const { stream, search } = this.#options;
-    return answerTo(() => ask('stream-page', stream, { ...PAGE, ...range, search, isCount: false }));
+    return responseTo(() => ask('stream-page', stream, { ...PAGE, ...range, search, isCount: false }));
   }
 
   #give(message: KeptMessage): void {
@@ -179,9 +179,9 @@ export class StreamSource implements PumpSource {
   }
 
   async #pieceOf({ priority, position }: QueuedMessageRow, skip: number): Promise<Uint8Array | undefined> {
-    const { ask, answerTo } = this.#deps;
+    const { ask, responseTo } = this.#deps;
     const request = { from: { priority, position }, countMax: 1, skip, bytesMax: PAGE.bytesMax };
-    const [row] = (await answerTo(() => ask('messages', this.#options.stream, request)))?.rows ?? [];
+    const [row] = (await responseTo(() => ask('messages', this.#options.stream, request)))?.rows ?? [];
     return row?.position === position ? row.block : undefined;
   }
 }

@@ -31,8 +31,8 @@ export interface TaskRunDependencies {
 /** How the parts of a worker ask the leaders of queues. */
 export interface LeaderRequests {
   readonly ask: AskLeader;
-  /** Repeats the request until there is an answer. Undefined: the worker must stop. */
-  readonly answerTo: <Answer>(ask: () => Promise<Answer | undefined>) => Promise<Answer | undefined>;
+  /** Repeats the request until there is a response. Undefined: the worker must stop. */
+  readonly responseTo: <Response>(ask: () => Promise<Response | undefined>) => Promise<Response | undefined>;
 }
 
 const ASK_AGAIN_MS = 250;
@@ -131,19 +131,19 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
     const { run = 0, done } = this.task.worker ?? {};
     const worker = { node, incarnation, run: run + 1, lost, hasLeft: false, done };
     const store = async () => (await storeWorker(this.gateway, this.task, worker)).ok || undefined;
-    if (!(await this.answerTo(store))) return false;
+    if (!(await this.responseTo(store))) return false;
     this.worker = worker;
     return true;
   }
 
   /** See `LeaderRequests`. */
-  protected readonly answerTo: LeaderRequests['answerTo'] = async ask => {
+  protected readonly responseTo: LeaderRequests['responseTo'] = async ask => {
     while (!this.#isOver) {
-      const answer = await ask();
+      const response = await ask();
       if (this.#isOver) break;
-      if (answer !== undefined) {
+      if (response !== undefined) {
         this.#steps++;
-        return answer;
+        return response;
       }
       await pause(this.clock, ASK_AGAIN_MS);
     }

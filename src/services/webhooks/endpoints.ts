@@ -1,5 +1,5 @@
 import type { EndpointInBackoff } from '../../broker/operators/shovel-row.ts';
-import type { Verdict } from './answers.ts';
+import type { Verdict } from './responses.ts';
 
 /** When this many different messages in a row got no answer, or one of 5xx, an endpoint backs off. */
 const FAILURES_MAX = 5;

@@ -12,11 +12,11 @@ import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { surviveFailedWrites } from '../../protocols/socket/last-input.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
 import { agentOf, checkedWith, type DialOptions, dial } from '../dial/dial.ts';
-import { ANSWER_TEXT_BYTES, type CallResult, type EndpointAnswer, type NoAnswer } from './answers.ts';
 import type { NameResolver } from './name-resolver.ts';
+import { type CallResult, type EndpointResponse, type NoResponse, RESPONSE_TEXT_BYTES } from './responses.ts';
 import type { WebhookHosts } from './webhook-hosts.ts';
 import { type ProxySettings, proxyFor } from './webhook-proxy.ts';
-import { BROKEN_OFF, readToEnd } from './whole-answer.ts';
+import { BROKEN_OFF, readToEnd } from './whole-response.ts';
 
 /** An answer with longer headers has no status, so it counts as none. */
 export const HEADER_BYTES_MAX = 256 * 1024;
@@ -51,11 +51,11 @@ export interface HttpCallerDependencies {
 interface Attempt {
   request: ClientRequest | undefined;
   isConnected: boolean;
-  hasAnswer: boolean;
+  hasResponse: boolean;
 }
 
 /** `isStale`: the endpoint closed a connection of an earlier call before it had answered anything. */
-type Failed = NoAnswer & { readonly isStale: boolean };
+type Failed = NoResponse & { readonly isStale: boolean };
 
 /** Node.js passes the options of a request on to its agent, which calls `connect` if it has no connection for it. */
 type CallOptions = RequestOptions & { readonly connect: () => Promise<Socket> };
@@ -89,13 +89,13 @@ export class HttpCaller {
     const refusal = this.#deps.hosts.refusalOf(call.address);
     if (refusal !== undefined) return Promise.resolve(failed({ reason: refusal, stage: 'refused' }));
     return new Promise(resolve => {
-      const attempt: Attempt = { request: undefined, isConnected: false, hasAnswer: false };
+      const attempt: Attempt = { request: undefined, isConnected: false, hasResponse: false };
       let isOver = false;
       const finish = this.#limited(why => {
         isOver = true;
         attempt.request?.destroy();
         const [what, stage] = attempt.isConnected ? ['answer', 'call' as const] : ['connection', 'connection' as const];
-        resolve(failed({ reason: `no ${attempt.hasAnswer ? 'end of the answer' : what} ${why}`, stage }));
+        resolve(failed({ reason: `no ${attempt.hasResponse ? 'end of the answer' : what} ${why}`, stage }));
       });
       const run = async (): Promise<CallResult> => {
         let result = await this.#request(call, call.isSentOnce ? this.#fresh : this.#keeping, attempt);
@@ -134,7 +134,7 @@ export class HttpCaller {
     return finish;
   }
 
-  #request(call: Call, agents: readonly Agent[], attempt: Attempt): Promise<Result<EndpointAnswer, Failed>> {
+  #request(call: Call, agents: readonly Agent[], attempt: Attempt): Promise<Result<EndpointResponse, Failed>> {
     return new Promise(resolve => {
       const { isSecured, options, isForwarded } = this.#nextHopOf(call);
       const agent = agents[isSecured ? 1 : 0]!;
@@ -150,9 +150,9 @@ export class HttpCaller {
         attempt.isConnected = true;
       });
       request.on('response', response => {
-        attempt.hasAnswer = true;
+        attempt.hasResponse = true;
         const isOfProxy = isForwarded && response.statusCode === PROXY_LOGIN_REQUIRED;
-        void readToEnd(response, ANSWER_TEXT_BYTES).then(body => {
+        void readToEnd(response, RESPONSE_TEXT_BYTES).then(body => {
           const { statusCode: status = 0, headers } = response;
           if (isOfProxy) resolve(failed({ reason: proxyFault(response), stage: 'connection', isStale: false }));
           else if (body === undefined) resolve(failed({ reason: BROKEN_OFF, stage: 'call', isStale: false }));
@@ -160,7 +160,7 @@ export class HttpCaller {
         });
       });
       const ended = (failure?: Error): void => {
-        if (attempt.hasAnswer) return;
+        if (attempt.hasResponse) return;
         const reason = failure?.message ?? 'the connection was closed without an answer';
         const stage = failure instanceof Refused ? 'refused' : attempt.isConnected ? 'call' : 'connection';
         resolve(failed({ reason, stage, isStale: request.reusedSocket && isUnanswered() }));

@@ -25,7 +25,6 @@ import type { Opened, TakenMessage } from '../pump/ends.ts';
 import { Line } from '../pump/line.ts';
 import type { PumpState } from '../pump/pump-options.ts';
 import type { ShovelDependencies, ShovelProgress } from '../pump/work.ts';
-import { blamesMessage, type CallResult, verdictOf } from './answers.ts';
 import { callHeaders, customerKeyIn, textOf } from './call-headers.ts';
 import { BYTES_MAX, type Callable, CallSlots } from './call-slots.ts';
 import { Deferrals } from './delays.ts';
@@ -33,6 +32,7 @@ import { type Endpoint, type EndpointCall, Endpoints } from './endpoints.ts';
 import { FailedCalls } from './failed-calls.ts';
 import { HttpCaller, type HttpCallerDependencies } from './http-caller.ts';
 import { LastAnswers } from './last-answers.ts';
+import { blamesMessage, type CallResult, verdictOf } from './responses.ts';
 
 /** A message that may be the reason why an endpoint backs off returns this time after the backoff, so that the next probe gets another one. */
 const BEHIND_MS = 1_000;
@@ -443,15 +443,15 @@ export class Webhook {
 
   // ---- From an answer to the queue ----
 
-  #end(job: Job, call: EndpointCall, beganMs: number, answer: CallResult): void {
+  #end(job: Job, call: EndpointCall, beganMs: number, response: CallResult): void {
     const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     const wallMs = clock.wallMs();
     const isShared = this.#slots !== undefined;
     const verdict =
-      isShared && !answer.ok && answer.error.stage === 'refused'
-        ? ({ how: 'discard', reason: answer.error.reason } as const)
-        : verdictOf(answer, { address: job.address, headers: this.#destination.headers }, wallMs);
+      isShared && !response.ok && response.error.stage === 'refused'
+        ? ({ how: 'discard', reason: response.error.reason } as const)
+        : verdictOf(response, { address: job.address, headers: this.#destination.headers }, wallMs);
     this.#answers.add(job.endpoint.shown, verdict.how === 'settle' ? verdict.status : verdict.reason, wallMs);
     const counts = this.#endpoints.end(call, verdict, nowMs);
     if (verdict.how === 'settle') {
@@ -463,7 +463,7 @@ export class Webhook {
     }
     this.#failedCalls++;
     // If other messages have passed since this one first failed, it may be the cause.
-    const isOfEndpoint = !isShared && !blamesMessage(answer) && (job.failures === 0 || this.#forwarded === 0);
+    const isOfEndpoint = !isShared && !blamesMessage(response) && (job.failures === 0 || this.#forwarded === 0);
     this.#failing.failed({ message: call.message, reason: verdict.reason, beganMs, isOfEndpoint }, nowMs);
     // The credit must end before the message returns.
     this.#reconcile();

@@ -379,7 +379,7 @@ it('an operator hears that a queue has moved, also if that took longer than a ca
   await (await cluster.client('node-0')).declare('q');
   const home = cluster.homeOf('q');
   const { calls, members, self } = cluster.leaderOf(home)!.cluster!;
-  calls.answer('move-queue', async (request: QueueMove) => {
+  calls.handle('move-queue', async (request: QueueMove) => {
     const refusal = await members.queueMoves.move(request, self);
     await new Promise<void>(resolve => cluster.world.schedule(3_000, resolve));
     return { refusal };

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { leaderAnswers } from '../../../src/admin/collect/leader-answers.ts';
+import { leaderResponses } from '../../../src/admin/collect/leader-responses.ts';
 import { encodeIds, rememberIds } from '../../../src/admin/rows/known-ids.ts';
 import { arePartitionsChanging } from '../../../src/broker/records/topology-records.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -149,7 +149,7 @@ it('a queue gets the ids of a backup from a shard with another time', async () =
   const read = async (): Promise<Uint8Array> => {
     const leader = cluster.leaderOf(cluster.homeOf('q'))!;
     const { leaderRole } = leader.cluster!.replicas.shard(cluster.homeOf('q'))!;
-    const answers = leaderAnswers(leader.cluster!, { clock: leader.clock } as never);
+    const answers = leaderResponses(leader.cluster!, { clock: leader.clock } as never);
     const request = { ...leaderRole, queue: recordOf(leader).id, from: 0 };
     return encodeIds((await answers['known-ids'](leaderRole, request))!.ids);
   };

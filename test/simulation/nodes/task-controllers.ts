@@ -1,6 +1,6 @@
 import { askLeader } from '../../../src/admin/collect/ask-leader.ts';
 import { Holders } from '../../../src/admin/collect/holders.ts';
-import { leaderAnswers } from '../../../src/admin/collect/leader-answers.ts';
+import { leaderResponses } from '../../../src/admin/collect/leader-responses.ts';
 import type { AskLeader } from '../../../src/broker/operators/leader-queries.ts';
 import { DEFAULT_VHOST } from '../../../src/broker/port/names.ts';
 import { type TaskEnd, taskOf } from '../../../src/service-definitions/task.ts';
@@ -18,7 +18,7 @@ export function taskControllers(cluster: ShellCluster): ReadonlyMap<string, Task
 export function askAt(shell: ShellCluster, name: string): AskLeader {
   const { clock, cluster } = shell.node(name);
   const holders = new Holders(cluster!, () => undefined);
-  return askLeader(cluster!, leaderAnswers(cluster!, { clock, holders, nextTurn: async () => {} }));
+  return askLeader(cluster!, leaderResponses(cluster!, { clock, holders, nextTurn: async () => {} }));
 }
 
 function keeperOf(shell: ShellCluster, name: string): TaskController {

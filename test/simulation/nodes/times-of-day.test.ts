@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { DelayedLists } from '../../../src/admin/collect/delayed-lists.ts';
-import { leaderAnswers } from '../../../src/admin/collect/leader-answers.ts';
+import { leaderResponses } from '../../../src/admin/collect/leader-responses.ts';
 import type { FieldTable } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
@@ -164,7 +164,7 @@ class Run {
     const group = this.cluster.homeOf('log');
     const { cluster: node, clock } = this.cluster.leaderOf(group)!;
     const request = { queue: node!.replicas.metadata.machine.topology.queue('/', 'log')!.id, timesMs, isRange: true };
-    const answers = leaderAnswers(node!, { clock } as never);
+    const answers = leaderResponses(node!, { clock } as never);
     const places = answers['stream-places'](node!.replicas.shard(group)!.leaderRole, request);
     return (await this.cluster.world.answer('the offsets', Promise.resolve(places)))!.since;
   }

@@ -1,4 +1,4 @@
-"""Requests that a node answers over AMQP, as its HTTP API would. They need no second port and no password."""
+"""Requests that a node serves over AMQP, as its HTTP API would. They need no second port and no password."""
 
 import json
 from typing import Any
@@ -21,13 +21,13 @@ def offers(connection: Any, capability: str) -> bool:
 
 def ask(connection: Any, routing_key: str, body: str, seconds: float) -> tuple[int, Any]:
     """Returns the status and the JSON. Raises `TimeoutError` if the node is silent for this time."""
-    answers: list[Message] = []
+    replies: list[Message] = []
     channel = connection.channel()
-    channel.basic_consume(REPLY_QUEUE, no_ack=True, callback=answers.append)
+    channel.basic_consume(REPLY_QUEUE, no_ack=True, callback=replies.append)
     request = Message(body.encode(), reply_to=REPLY_QUEUE, type=f"warren.{routing_key}")
     with connection.transport.having_timeout(seconds):
         internals.publish_unconfirmed(channel, routing_key, request)
-    while not answers:
+    while not replies:
         connection.drain_events(timeout=seconds)
     channel.close()
-    return answers[0].headers["status"], json.loads(answers[0].body)
+    return replies[0].headers["status"], json.loads(replies[0].body)

@@ -27,10 +27,10 @@ def make_job_queue(channel: Any, queue: Any) -> str | None:
     # The request would create a missing queue, without the arguments for which Celery must not declare it.
     if queue.no_declare:
         channel.queue_declare(queue.name, passive=True)
-    status, answer = ask(channel.connection, "amq.job-queue", queue.name, SILENCE_SECONDS)
+    status, response = ask(channel.connection, "amq.job-queue", queue.name, SILENCE_SECONDS)
     if status in REPEATED:
-        raise RecoverableConnectionError(f"queue '{queue.name}' is no job queue yet: {reason_of(status, answer)}")
-    return None if status == 200 else reason_of(status, answer)
+        raise RecoverableConnectionError(f"queue '{queue.name}' is no job queue yet: {reason_of(status, response)}")
+    return None if status == 200 else reason_of(status, response)
 
 
 class MakingJobQueues(bootsteps.StartStopStep):

@@ -23,10 +23,10 @@ logger = logging.getLogger(__name__)
 CHECK_SECONDS = 1.0
 RENEW_SECONDS = 3.0
 # A frozen node closes no socket. So a busy worker asks this often whether its lease has begun.
-# That leaves time for a node that does not answer. A question that no node answers is repeated like a renewal.
+# That leaves time for a node that does not respond. A query without a response is repeated like a renewal.
 ASK_SECONDS = 15.0
-# How long to wait for a node's answer before asking the next node.
-ANSWER_SECONDS = 4.0
+# How long to wait for a node's response before asking the next node.
+RESPONSE_SECONDS = 4.0
 # Outcomes of tasks that end within this time are reported together, in one lease renewal.
 PAUSE_SECONDS = 0.1
 # Outcomes that no node has taken for this time are dropped, and their tasks run again.
@@ -38,7 +38,7 @@ EXIT_SECONDS = 10.0
 class Renewals:
     def __init__(self, connection: Any) -> None:
         # The heartbeat limits each wait for a node that hangs (`hung_nodes.py`).
-        self._broker = connection.clone(connect_timeout=ANSWER_SECONDS, heartbeat=int(ANSWER_SECONDS / 2))
+        self._broker = connection.clone(connect_timeout=RESPONSE_SECONDS, heartbeat=int(RESPONSE_SECONDS / 2))
         self._links: list[Link] = []
         self._wake = threading.Event()
         self._thread = threading.Thread(target=self._run, name="warren-leases", daemon=True)
@@ -50,10 +50,10 @@ class Renewals:
         errors: list[WarrenError] = []
         for _ in self._broker.alt or [self._broker]:
             try:
-                status, answer = self._ask_node(json.dumps({"deliveries": deliveries, "ask": ask}))
+                status, response = self._ask_node(json.dumps({"deliveries": deliveries, "ask": ask}))
                 if status == 200:
-                    return {one["receipt"]: one["timeout_ms"] for one in answer["leased"]}
-                is_refused, why = status not in REPEATED, reason_of(status, answer)
+                    return {one["receipt"]: one["timeout_ms"] for one in response["leased"]}
+                is_refused, why = status not in REPEATED, reason_of(status, response)
             except Exception as error:
                 is_refused, why = isinstance(error, (AccessRefused, NotAllowed)), named(error)
             errors.append((WarrenError if is_refused else Unavailable)(f"{self._broker.host}: {why}"))
@@ -64,10 +64,10 @@ class Renewals:
     def _ask_node(self, request: str) -> tuple[int, Any]:
         connection = self._broker.transport.establish_connection()
         try:
-            answer = ask(connection, "amq.lease", request, ANSWER_SECONDS)
+            response = ask(connection, "amq.lease", request, RESPONSE_SECONDS)
             with suppress(Exception):
                 connection.close()
-            return answer
+            return response
         finally:
             connection.collect()
 

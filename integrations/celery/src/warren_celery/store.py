@@ -16,7 +16,7 @@ from .api import Api, NoResults, WarrenError, path_of, reason_of
 SMALL_RESULT_BYTES = 64 * 1024
 # The limit of the broker for one request.
 IDS_MAX = 1000
-# A request has at most 20 MB, in base64. Pieces are smaller, so that a slow node answers each in time.
+# A request has at most 20 MB, in base64. Pieces are smaller, so that a slow node serves each in time.
 WHOLE_BYTES_MAX = 14_000_000
 PIECE_BYTES = 2_000_000
 IN_PIECES = "application/x-warren-pieces"
@@ -61,9 +61,9 @@ class Store:
         found: dict[str, Stored] = {}
         at = 0
         while at < len(keys) and not (needs_all and len(found) < at):
-            answer = self._ask("POST", self._path(), {"ids": keys[at : at + IDS_MAX]})
-            found.update(self._results(answer))
-            at += answer["read"]
+            response = self._ask("POST", self._path(), {"ids": keys[at : at + IDS_MAX]})
+            found.update(self._results(response))
+            at += response["read"]
         return found
 
     def wait(self, key: str, known: Stored | None, seconds: float) -> Stored | None:
@@ -73,8 +73,8 @@ class Store:
 
     def read_with_states(self, key: str) -> tuple[Stored | None, list[dict[str, Any]] | None]:
         """Also returns the states of the message with this id, unless the result is final."""
-        answer = self._ask("GET", f"{self._path(key)}?states=true")
-        return self._results(answer).get(key), answer.get("states")
+        response = self._ask("GET", f"{self._path(key)}?states=true")
+        return self._results(response).get(key), response.get("states")
 
     def kept_seconds(self) -> float:
         """The time for which the queue keeps a result."""
@@ -84,10 +84,10 @@ class Store:
         """The size of the largest result that the queue stores at present."""
         return int(self._ask("POST", self._path(), {"ids": []}).get("node_bytes_max", SMALL_RESULT_BYTES))
 
-    def _results(self, answer: Any) -> dict[str, Stored]:
+    def _results(self, response: Any) -> dict[str, Stored]:
         """Leaves out a result whose pieces have expired."""
         found = {}
-        for one in answer["results"]:
+        for one in response["results"]:
             keys = _pieces_of(one)
             if len(pieces := self.read(keys)) == len(keys):
                 payload = b"".join(pieces[key].payload for key in keys) if keys else payload_of(one)
@@ -98,10 +98,10 @@ class Store:
         return path_of("warren", "results", self._api.address.vhost, self._queue, *key)
 
     def _ask(self, method: str, path: str, body: object = None, wait: float = 0) -> Any:
-        status, answer = self._api.ask(method, path, body, wait)
+        status, response = self._api.ask(method, path, body, wait)
         if status < 300 or status == 409:
-            return answer
-        reason = reason_of(status, answer)
+            return response
+        reason = reason_of(status, response)
         if status == 404 or "x-track" in reason:
             raise NoResults(
                 f"Queue '{self._queue}' at {self._api.address} stores no results: {reason}. "

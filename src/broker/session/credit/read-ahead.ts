@@ -118,7 +118,7 @@ export class ParkedDeliveries {
 
   /**
    * Runs `purge` when all nodes have given back the messages of these queues, and keeps them from parking others until it has ended. During
-   * a failover, both take as long as the election. Undefined: a node has not answered, and `purge` has not run.
+   * a failover, both take as long as the election. Undefined: a node has not responded, and `purge` has not run.
    */
   async whileNoneParked<Purged>(queues: readonly QueueId[], purge: () => Promise<Purged>): Promise<Purged | undefined> {
     const { deps } = this;

@@ -71,7 +71,7 @@ async function importPart(
   return { ok: true, value: create(schema, { results }) };
 }
 
-/** The handlers of calls with streams in both directions. Each call creates its own handler, which answers one request after another. */
+/** The handlers of calls with streams in both directions. Each call creates its own handler, which serves one request after another. */
 export const CONVERSATIONS = {
   importDefinitions: (management: Management) => {
     const importer = management.definitions.newImport();

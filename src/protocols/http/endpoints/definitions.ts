@@ -13,7 +13,7 @@ import { lossesJson } from './policies.ts';
 /** The maximum number of entries in an error or warning, because thousands may be wrong. */
 const NAMED_MAX = 20;
 const SKIPPED: readonly ImportResult['outcome'][] = ['unsupported', 'dangling', 'differs'];
-/** The number of entries that were not imported. RabbitMQ's tools expect an answer without a body. */
+/** The number of entries that were not imported. RabbitMQ's tools expect a response without a body. */
 const SKIPPED_HEADER = 'x-skipped-entries';
 /** Characters of an uploaded file that are parsed in one slice of the event loop. */
 const PIECE_LENGTH = 64 * 1024;
@@ -71,8 +71,8 @@ const dryRun = action('administrator', async (call: Call) => {
 });
 
 /**
- * Imports a document. Unsupported entries are skipped and logged, as RabbitMQ skips unknown ones. Tools expect an answer without a body.
- * With `results`, the answer lists the entries that have a warning, such as users whose password has changed.
+ * Imports a document. Unsupported entries are skipped and logged, as RabbitMQ skips unknown ones. Tools expect a response without a body.
+ * With `results`, the response lists the entries that have a warning, such as users whose password has changed.
  */
 const importDefinitions = action('administrator', async (call: Call) => {
   const { management, logger } = call;

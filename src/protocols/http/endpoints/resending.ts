@@ -77,7 +77,7 @@ const CHANGED = {
   properties: exactObject,
   /** Undefined keeps the body. */
   payload: optional(string),
-  /** The answer to a `GET` is a valid body, too. */
+  /** The response to a `GET` is a valid body, too. */
   payload_bytes: optional(integer(0)),
 } as const;
 

@@ -5,7 +5,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 
 /**
- * A provider that answers `Retry-After` means all calls, not only those of one job. So a worker can return a job, and make the whole queue
+ * A provider that responds with `Retry-After` means all calls, not only those of one job. So a worker can return a job, and make the whole queue
  * back off: it delivers nothing until the job's delay is over. The time is part of the queue's page, so it outlasts a failover. It is apart
  * from an operator's pause, and neither ends the other.
  */

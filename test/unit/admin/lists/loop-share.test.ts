@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { CachedAnswer } from '../../../../src/admin/lists/cached-answer.ts';
+import { CachedResponse } from '../../../../src/admin/lists/cached-response.ts';
 import { LoopShare } from '../../../../src/admin/lists/loop-share.ts';
 import { sorted } from '../../../../src/admin/lists/sorted.ts';
 import { SystemClock } from '../../../../src/lib/clock.ts';
@@ -51,7 +51,7 @@ describe('an answer that is kept', () => {
     const manual = new ManualClock();
     let made = 0;
     const finish: (() => void)[] = [];
-    const answer = new CachedAnswer(manual, () => new Promise<number>(resolve => finish.push(() => resolve(++made))));
+    const answer = new CachedResponse(manual, () => new Promise<number>(resolve => finish.push(() => resolve(++made))));
     const asked = [answer.get(), answer.get()];
     manual.advance(100);
     finish[0]!();
@@ -66,7 +66,7 @@ describe('an answer that is kept', () => {
 
   it('is not kept when it could not be made', async () => {
     let tries = 0;
-    const answer = new CachedAnswer(new ManualClock(), async () => {
+    const answer = new CachedResponse(new ManualClock(), async () => {
       if (++tries === 1) throw new Error('no');
       return tries;
     });

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { leaderAnswers } from '../../../../src/admin/collect/leader-answers.ts';
+import { leaderResponses } from '../../../../src/admin/collect/leader-responses.ts';
 import { withResults } from '../../../../src/admin/messages/message-results.ts';
 import { StateReads } from '../../../../src/admin/messages/state-reads.ts';
 import { findWorkflow } from '../../../../src/admin/messages/workflow-search.ts';
@@ -38,7 +38,7 @@ async function settle(how: 'settle' | 'fail'): Promise<void> {
 /** Dependencies with which `change` happens after the first read of a state, and before the next query. */
 function changingOnce(change: () => Promise<unknown>) {
   const node = { replicas: { metadata: { machine: gateway } } };
-  const answers = leaderAnswers(node as never, { clock: gateway.clock } as never);
+  const answers = leaderResponses(node as never, { clock: gateway.clock } as never);
   const changes = [change];
   const ask = (async (name, { id }, request) => {
     await changes.shift()?.();

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { AskingDependencies } from '../../../../src/admin/messages/leader-answer.ts';
+import type { AskingDependencies } from '../../../../src/admin/messages/query-leader.ts';
 import { GONE, type StoredPiece } from '../../../../src/admin/messages/stored-piece.ts';
 import { withOffsets } from '../../../../src/admin/messages/stream-offsets.ts';
 import type { QueueRecord } from '../../../../src/broker/records/topology-records.ts';

@@ -20,7 +20,7 @@ function cluster(count: number, delay: () => Promise<unknown> = async () => {}) 
         members: () => members,
         versionOf: node => versions.get(node),
         calls: {
-          answer: (_name, handle) => void handlers.set(id, handle),
+          handle: (_name, handle) => void handlers.set(id, handle),
           call: async (node, _name, argument) => {
             await delay();
             const answer = silent.has(node) ? undefined : handlers.get(node)!(argument as never);

@@ -49,7 +49,7 @@ function carry(): void {
 
 it('an answer of any size comes back whole, in frames of bounded size', async () => {
   const rows = Array.from({ length: 20_000 }, (_, i) => `row ${i} é 🐇`);
-  two.answer('rows', ({ count }: { count: number }) => rows.slice(0, count));
+  two.handle('rows', ({ count }: { count: number }) => rows.slice(0, count));
   const answer = one.call(TWO, 'rows', { count: 20_000 });
   const none = one.call(TWO, 'rows', { count: 0 });
   carry();
@@ -63,7 +63,7 @@ it('a node that does not answer in time, cannot, or is not linked counts as sile
   expect(await late).toBeUndefined();
   carry();
   expect(warnings).toEqual(['unknown request from another node']);
-  two.answer('cannot', () => undefined);
+  two.handle('cannot', () => undefined);
   const cannot = one.call(TWO, 'cannot', {});
   carry();
   expect(await cannot).toBeUndefined();
@@ -72,8 +72,8 @@ it('a node that does not answer in time, cannot, or is not linked counts as sile
 });
 
 it('a node of an earlier release is not asked what it does not know', async () => {
-  one.answer('new', () => true, 8);
-  one.answer('known', () => true, 7);
+  one.handle('new', () => true, 8);
+  one.handle('known', () => true, 7);
   expect([await one.call(TWO, 'new', {}), frames.length]).toEqual([undefined, 0]);
   void one.call(TWO, 'known', {});
   expect(frames.length).toBe(1);
@@ -100,7 +100,7 @@ it('invalid bytes and unexpected answers change nothing', async () => {
 });
 
 it('a node also answers itself', async () => {
-  one.answer('double', (number: number) => number * 2);
+  one.handle('double', (number: number) => number * 2);
   expect(await one.call(ONE, 'double', 4)).toBe(8);
   expect(frames).toEqual([]);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Verdict } from '../../../../src/services/webhooks/answers.ts';
 import { type Endpoint, Endpoints } from '../../../../src/services/webhooks/endpoints.ts';
+import type { Verdict } from '../../../../src/services/webhooks/responses.ts';
 
 const at = (path: string, origin = 'https://a.example'): Endpoint => ({ origin, url: origin + path, shown: origin });
 const [A, NEIGHBOUR] = [at('/a'), at('/b')];

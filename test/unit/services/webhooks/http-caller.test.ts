@@ -6,8 +6,8 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
 import { type HttpAddress, parseEndpoint } from '../../../../src/service-definitions/shovel/http-address.ts';
 import { checkedWith } from '../../../../src/services/dial/dial.ts';
-import { ANSWER_TEXT_BYTES } from '../../../../src/services/webhooks/answers.ts';
 import { HttpCaller, type HttpCallerDependencies } from '../../../../src/services/webhooks/http-caller.ts';
+import { RESPONSE_TEXT_BYTES } from '../../../../src/services/webhooks/responses.ts';
 import { WebhookHosts } from '../../../../src/services/webhooks/webhook-hosts.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
 
@@ -168,7 +168,7 @@ it('reads a long answer to its end, and counts no status of one that breaks off 
     });
   });
   const call = callerOf(['127.0.0.1']);
-  expect(await call(`${url}/long`)).toMatchObject({ status: 200, text: 'x'.repeat(ANSWER_TEXT_BYTES) });
+  expect(await call(`${url}/long`)).toMatchObject({ status: 200, text: 'x'.repeat(RESPONSE_TEXT_BYTES) });
   expect(await call(`${url}/broken`)).toEqual({ stage: 'call', reason: 'the connection was closed during the answer' });
   expect(await callerOf(['127.0.0.1'], { timeoutMs: 1_000 })(`${url}/endless`)).toMatchObject({
     stage: 'call',

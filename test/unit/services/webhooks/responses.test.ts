@@ -1,6 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { failed, succeeded } from '../../../../src/lib/result.ts';
-import { verdictOf } from '../../../../src/services/webhooks/answers.ts';
+import { verdictOf } from '../../../../src/services/webhooks/responses.ts';
 
 const SENT = {
   address: { target: '/services/T0/secret-path?a=b&key=a%2Blong%2Fkey', login: { user: 'me', password: 'p@ss' } },

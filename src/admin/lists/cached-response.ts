@@ -4,19 +4,19 @@ import type { ClientList, ClientRows } from '../../broker/session/listing/client
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 
-/** An answer is cached this many times as long as its creation took, which limits the CPU time for any number of requests. */
+/** A response is cached this many times as long as its creation took, which limits the CPU time for any number of requests. */
 const KEEP_FACTOR = 5;
 const KEEP_MS_MAX = 5_000;
 
-/** Caches an answer for a moment. Requests that arrive during its creation share it. */
-export class CachedAnswer<Value> {
+/** Caches a response for a moment. Requests that arrive during its creation share it. */
+export class CachedResponse<Value> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #make: () => Promise<Value>;
   #value: Promise<Value> | undefined;
   readonly #keepMs: number | undefined;
   #untilMs = 0;
 
-  /** `keepMs` is a fixed time for the cache, however fast the answer is created. */
+  /** `keepMs` is a fixed time for the cache, however fast the response is created. */
   constructor(clock: Pick<Clock, 'monotonicMs'>, make: () => Promise<Value>, keepMs?: number) {
     this.#clock = clock;
     this.#make = make;
@@ -42,15 +42,15 @@ export class CachedAnswer<Value> {
     return value;
   }
 
-  /** Drops the answer after a change that later requests must see. */
+  /** Drops the response after a change that later requests must see. */
   forget(): void {
     this.#value = undefined;
   }
 }
 
-/** Answers that are the same for all operators. */
-export interface CachedAnswers {
-  readonly state: CachedAnswer<ClusterState>;
-  readonly clients: { readonly [List in ClientList]: CachedAnswer<readonly ClientRows[List][]> };
-  readonly counts: CachedAnswer<ReadonlyMap<QueueId, QueueStatistics>>;
+/** Responses that are the same for all operators. */
+export interface CachedResponses {
+  readonly state: CachedResponse<ClusterState>;
+  readonly clients: { readonly [List in ClientList]: CachedResponse<readonly ClientRows[List][]> };
+  readonly counts: CachedResponse<ReadonlyMap<QueueId, QueueStatistics>>;
 }

@@ -9,7 +9,7 @@ import type { IncomingMessage } from 'node:http';
 
 export const BROKEN_OFF = 'the connection was closed during the answer';
 
-export interface AnswerBody {
+export interface ResponseBody {
   /** The first `bytesMax` bytes. */
   readonly start: Buffer;
   /** The size of the whole body. */
@@ -17,7 +17,7 @@ export interface AnswerBody {
 }
 
 /** Resolves when the response has ended, or with undefined if it breaks off. */
-export function readToEnd(response: IncomingMessage, bytesMax: number): Promise<AnswerBody | undefined> {
+export function readToEnd(response: IncomingMessage, bytesMax: number): Promise<ResponseBody | undefined> {
   return new Promise(resolve => {
     const chunks: Buffer[] = [];
     let bytes = 0;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { leaderAnswer } from '../../../../src/admin/messages/leader-answer.ts';
+import { queryLeader } from '../../../../src/admin/messages/query-leader.ts';
 
 /** Asks a queue that has a leader again after this time. */
 async function askedBefore(leaderMs: number) {
@@ -12,7 +12,7 @@ async function askedBefore(leaderMs: number) {
   const ask = async () => (nowMs < leaderMs ? undefined : ({ found: 'half' } as never));
   const home = { kind: 'shard', group: 1 } as never;
   const deps = { queries: { ask }, clock: { after } };
-  const answer = await leaderAnswer(deps, 'message-progress', { home, name: 'q' }, { position: 1 });
+  const answer = await queryLeader(deps, 'message-progress', { home, name: 'q' }, { position: 1 });
   return answer.ok ? answer.value.found : answer.error;
 }
 

@@ -1,11 +1,11 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { AnswerOf, Asked, LeaderQuery, RequestOf } from '../../broker/operators/leader-queries.ts';
+import type { Asked, LeaderQuery, RequestOf, ResponseOf } from '../../broker/operators/leader-queries.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import { failed } from '../../lib/result.ts';
 import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
-/** About three seconds, because a client waits for the answer. An election takes one, and longer on a busy machine. */
+/** About three seconds, because a client waits for the response. An election takes one, and longer on a busy machine. */
 const TRIES_MAX = 12;
 const PAUSE_MS = 250;
 
@@ -16,17 +16,17 @@ export interface AskingDependencies {
   readonly gateway?: Pick<ClusterGateway, 'topology'>;
 }
 
-/** Repeats a query while no leader answers, because a new one is soon elected. */
-export async function leaderAnswer<Name extends LeaderQuery>(
+/** Repeats a query while no leader responds, because a new one is soon elected. */
+export async function queryLeader<Name extends LeaderQuery>(
   { queries, clock, gateway }: AskingDependencies,
   name: Name,
   of: Asked,
   request: RequestOf<Name>,
   triesMax = TRIES_MAX,
-): Promise<Result<AnswerOf<Name>>> {
+): Promise<Result<ResponseOf<Name>>> {
   for (let tries = 1; ; tries++) {
-    const answer = await queries.ask(name, of, request);
-    if (answer !== undefined) return { ok: true, value: answer };
+    const response = await queries.ask(name, of, request);
+    if (response !== undefined) return { ok: true, value: response };
     const { home, id, vhost = '', name: queue = '' } = of;
     if (home.kind === 'volatile' && id !== undefined && gateway?.topology.isRemoved(id))
       return failed({ code: 'no-queue', vhost, name: queue });

@@ -17,7 +17,7 @@ import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { withShiftedTimes } from '../../queue/rules/moving/remembered-ids.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import { hasEnded } from '../messages/message-states.ts';
-import type { LeaderAnswers, Received, ShardData } from './ask-leader.ts';
+import type { LeaderResponses, Received, ShardData } from './ask-leader.ts';
 import { AFTER_ALL } from './ask-partitions.ts';
 import { streamOffsets } from './bundled-messages.ts';
 import { deadLetterPage } from './dead-letter-pages.ts';
@@ -31,13 +31,13 @@ import { jobStatePage, resultAt, resultPage, resultPiece } from './result-pages.
 /** The maximum number of consumers with the reason why they get nothing. */
 export const EXPLAINED_MAX = 1_000;
 
-/** Returns the answers of this node to `LEADER_QUERIES` about the queues that it leads. */
-export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDependencies): LeaderAnswers {
+/** Returns the responses of this node to `LEADER_QUERIES` about the queues that it leads. */
+export function leaderResponses(node: ClusterNode, deps: MessageGroupCounterDependencies): LeaderResponses {
   const messages = new MessageReader(() => node.replicas.metadata.machine.topology, deps.clock);
   const messageGroups = new MessageGroupCounter(node, deps);
   return {
     // Shards can have different times (R28), so a backup has times of day.
-    ...backupAnswers(messages, (leader: ShardLeaderRole) => node.members.wallMs() - leader.timeMs),
+    ...backupResponses(messages, (leader: ShardLeaderRole) => node.members.wallMs() - leader.timeMs),
     'found-messages': (leader, request) => pageHere(leader, request, here => messages.search(leader, here)),
     'failure-groups': (leader, request) => pageHere(leader, request, here => messages.failures(leader, here)),
     'long-groups': (leader, request) => messageGroups.longest(leader, request),
@@ -87,7 +87,7 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
 }
 
 /** Returns the answers that a backup needs. `shiftMs` turns the times of a shard into times of day. */
-export function backupAnswers<Shard extends ShardData>(messages: MessageReader, shiftMs: (shard: Shard) => number) {
+export function backupResponses<Shard extends ShardData>(messages: MessageReader, shiftMs: (shard: Shard) => number) {
   return {
     messages: (shard: Shard, request: Received<'messages'>) =>
       pageHere(shard, request, here => messages.read(shard, here)),

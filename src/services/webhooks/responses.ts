@@ -4,10 +4,10 @@ import { shortened } from '../../message/text.ts';
 import { type SentSecrets, withoutSecrets } from './sent-secrets.ts';
 
 /** The size of the beginning of a body from which a reason is made. */
-export const ANSWER_TEXT_BYTES = 64 * 1024;
+export const RESPONSE_TEXT_BYTES = 64 * 1024;
 
-/** The answer of an endpoint. */
-export interface EndpointAnswer {
+/** The response of an endpoint. */
+export interface EndpointResponse {
   readonly status: number;
   /** The beginning of the body. */
   readonly text: string;
@@ -16,18 +16,18 @@ export interface EndpointAnswer {
 }
 
 /**
- * Why there was no answer. `refused`: the configuration does not allow the address, so there was no call. `connection`: no connection to the
+ * Why there was no response. `refused`: the configuration does not allow the address, so there was no call. `connection`: no connection to the
  * host was made. `call`: the call failed on a connection.
  */
-export interface NoAnswer {
+export interface NoResponse {
   readonly reason: string;
   readonly stage: 'refused' | 'connection' | 'call';
 }
 
-export type CallResult = Result<EndpointAnswer, NoAnswer>;
+export type CallResult = Result<EndpointResponse, NoResponse>;
 
 /**
- * The effect of an answer on the message. `down`: the host or the URL could not do its work, whatever the message was. `later`: the endpoint
+ * The effect of a response on the message. `down`: the host or the URL could not do its work, whatever the message was. `later`: the endpoint
  * wants no calls, for `pauseMs` if it has named a time.
  */
 export type Verdict =
@@ -43,13 +43,13 @@ const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [1_000, 86_400_000];
 /** The statuses with which an endpoint refuses one message, and may accept others (RFC 9110, 15.5). */
 const OF_MESSAGE: ReadonlySet<number> = new Set([400, 409, GONE, 413, 415, 422]);
 
-export const blamesMessage = (answer: CallResult): boolean => answer.ok && OF_MESSAGE.has(answer.value.status);
+export const blamesMessage = (response: CallResult): boolean => response.ok && OF_MESSAGE.has(response.value.status);
 
 /** Only 2xx acknowledges a message. The reason leaves out the secrets of the request, which many servers repeat in their errors. */
-export function verdictOf(answer: CallResult, sent: SentSecrets, nowMs: number): Verdict {
-  if (!answer.ok)
-    return { how: 'fail', reason: answer.error.reason, down: answer.error.stage === 'call' ? 'url' : 'host' };
-  const { status, text, retryAfter } = answer.value;
+export function verdictOf(response: CallResult, sent: SentSecrets, nowMs: number): Verdict {
+  if (!response.ok)
+    return { how: 'fail', reason: response.error.reason, down: response.error.stage === 'call' ? 'url' : 'host' };
+  const { status, text, retryAfter } = response.value;
   if (status >= 200 && status < 300) return { how: 'settle', status };
   const said = shortened(
     withoutSecrets(text, sent)
