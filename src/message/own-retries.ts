@@ -1,7 +1,7 @@
 import { DELAY_MAX_MS } from './delay-header.ts';
 import { type FieldTable, quantityOf, textOf } from './field-table.ts';
 
-/** The attempts and delays that one job asks for in its headers. They take the place of those of its queue. */
+/** The attempts and delays that one job asks for in its headers. They override those of its queue. */
 export interface OwnRetries {
   /** The maximum number of attempts. The queue's limit still applies if it is lower. */
   readonly attempts?: number | undefined;

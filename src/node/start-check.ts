@@ -78,12 +78,12 @@ async function checkPorts(
 ): Promise<Result<readonly string[], string>> {
   const { listen, tls } = config;
   const names = PORT_NAMES.filter(name => tls.certificateFile !== '' || !name.endsWith('Tls'));
-  const places = [
+  const addresses = [
     ...(hasSecret(config) ? cluster : []).map(host => ({ host, port: listen.clusterPort })),
     ...names.flatMap(name => socketsOf(listen, name, name.startsWith('amqp') ? amqp : all)),
   ];
   const used = new Map<string, Set<number>>();
-  for (const { host, port } of places) {
+  for (const { host, port } of addresses) {
     const code = port === 0 ? undefined : await listenFault(host, port);
     if (code === 'EADDRINUSE') used.set(host, (used.get(host) ?? new Set()).add(port));
     else if (code !== undefined) return failed(`the node cannot listen on port ${port} of ${host}: ${code}`);

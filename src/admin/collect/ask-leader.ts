@@ -6,7 +6,7 @@ import {
   type RequestOf,
   type ResponseOf,
 } from '../../broker/operators/leader-queries.ts';
-import { placesOf, type QueueHome } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueHome } from '../../broker/records/topology-records.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
@@ -56,11 +56,11 @@ export function askLeader(node: ClusterNode, responses: LeaderResponses): AskLea
     const sent = { ...request, queue: id as QueueId, home, ...(isPart && { isPart }) };
     return decode(await calls.leader(home, name, sent)) as ResponseOf<typeof name> | undefined;
   };
-  return askAllPlaces(() => replicas.metadata.machine.topology, askOne);
+  return askAllLocations(() => replicas.metadata.machine.topology, askOne);
 }
 
 /** Returns the function that asks all partitions of a queue, and combines their responses. `askOne` asks one home. */
-export function askAllPlaces(topologyNow: () => TopologyView, askOne: AskLeader): AskLeader {
+export function askAllLocations(topologyNow: () => TopologyView, askOne: AskLeader): AskLeader {
   return async (name, of, request) => {
     const topology = topologyNow();
     // The queue may have moved to another shard since the caller found it.
@@ -68,7 +68,7 @@ export function askAllPlaces(topologyNow: () => TopologyView, askOne: AskLeader)
     const whole =
       current && (current.siblings ? RESPONSES_OF_PARTITIONS : current.previous && RESPONSES_OF_MOVED)?.[name];
     if (whole === undefined) return askOne(name, current === undefined ? of : { ...of, home: current.home }, request);
-    const partitions = placesOf(current!);
+    const partitions = locationsOf(current!);
     const ask = (partition: number, asked: typeof request) =>
       askOne(name, { ...partitions[partition]!, isPart: true }, asked);
     const response = await whole(partitions.length, request, ask);

@@ -1,5 +1,5 @@
 import { isStream } from '../../broker/arguments/queue-type.ts';
-import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { MOVE_REFUSALS, type MoveRefusal } from '../../cluster/membership/refusals.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
@@ -125,7 +125,7 @@ const hasIdleConsumer = ({ consumers }: QueueExplanation): boolean =>
   consumers.some(({ reason, unacked }) => reason === 'none' && unacked === 0);
 
 function mayDeliver({ machine }: ShardLeaderRole, queue: QueueId, whole: QueueRecord): boolean {
-  if (!machine.hasConsumers(queue) && placesOf(whole).length === 1) return false;
+  if (!machine.hasConsumers(queue) && locationsOf(whole).length === 1) return false;
   const { ready = 0, behind = 0 } = machine.queueCounts(queue) ?? {};
   return ready > behind;
 }
@@ -139,7 +139,7 @@ async function dueDeliveries(
   { queries }: DueInShardsDependencies,
 ): Promise<DueWork | WithoutCredit | undefined> {
   const { machine } = leader;
-  const places = placesOf(whole);
+  const locations = locationsOf(whole);
   const here = machine.browser.explain(queue, EXPLAINED_MAX)!;
   const { delivered, got } = machine.queueTraffic(queue)!;
   const done = delivered + got + machine.queueEndings(queue)!.expired;
@@ -151,9 +151,9 @@ async function dueDeliveries(
   if (isStream(whole.arguments) && consumers.length > 0) return { work, queue, consumers };
   if (!isHeld && !(waitsForRoom(here) && (consumers.length > 0 || here.consumers.length === 0))) return undefined;
   const others = await Promise.all(
-    places
-      .filter(place => place.id !== queue || node.leaderOf(place.home) !== leader)
-      .map(place => queries.ask('explanation', { ...place, isPart: true }, {})),
+    locations
+      .filter(location => location.id !== queue || node.leaderOf(location.home) !== leader)
+      .map(location => queries.ask('explanation', { ...location, isPart: true }, {})),
   );
   // New messages wait on purpose while consumers work on the earlier ones in another partition.
   if (isHeld) return others.every(other => other !== undefined && hasOnlyDelayed(other)) ? work : undefined;

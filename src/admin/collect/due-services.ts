@@ -1,7 +1,7 @@
 import { failureIn } from '../../broker/operators/problem.ts';
 import type { ScheduleRow } from '../../broker/operators/schedule-row.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
-import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { SCHEDULE, scheduleConsent, scheduleOf } from '../../service-definitions/schedule/definition.ts';
 import type { DueTimes } from '../../service-definitions/schedule/due-times.ts';
@@ -156,7 +156,9 @@ export class DueServices {
   }
 
   async #hasMessagesFor(source: QueueRecord): Promise<boolean> {
-    const asked = placesOf(source).map(place => this.#deps.queries.ask('explanation', { ...place, isPart: true }, {}));
+    const asked = locationsOf(source).map(location =>
+      this.#deps.queries.ask('explanation', { ...location, isPart: true }, {}),
+    );
     const partitions = await Promise.all(asked);
     // New messages of a moved queue may wait until consumers have finished the earlier ones.
     if (source.previous !== undefined && partitions.some(partition => partition && hasUnacked(partition))) return false;

@@ -1,5 +1,5 @@
 import { failureIn } from '../../broker/operators/problem.ts';
-import { placesOf } from '../../broker/records/topology-records.ts';
+import { locationsOf } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { SEVERAL } from '../../message/failure-reason.ts';
 import { Settlement } from '../../queue/commands/commands.ts';
@@ -89,7 +89,9 @@ export class FailingJobs {
   }
 
   async #workOf({ leader: { machine }, id, whole, attempts }: LedQueue): Promise<DueWork | undefined> {
-    const asked = placesOf(whole).map(place => this.#deps.queries.ask('explanation', { ...place, isPart: true }, {}));
+    const asked = locationsOf(whole).map(location =>
+      this.#deps.queries.ask('explanation', { ...location, isPart: true }, {}),
+    );
     const partitions = await Promise.all(asked);
     const series = this.#series.get(attempts) ?? { afterMs: 0, sinceMs: 0 };
     this.#series.set(attempts, series);

@@ -6,7 +6,7 @@ import { mergeByKey } from '../../lib/maps.ts';
 import { ID_WINDOW_MS_MAX } from '../../queue/commands/limits.ts';
 import type { KeptPast } from '../../queue/views/kept-past.ts';
 import { ENTRY_BYTES, highest, MARGIN } from './fitting-times.ts';
-import { isDefault, placeOf, placeText, type SettingSource } from './forgetful-queues.ts';
+import { isDefault, type SettingSource, settingSourceOf, sourceText } from './forgetful-queues.ts';
 
 /** Predicts which queues will refuse new ids, and when, by the rule of `cluster/node-session/id-capacity.ts`. */
 
@@ -56,7 +56,7 @@ export const idForecastsOf = (node: ClusterNode, pasts: readonly KeptPast[]): Id
   idForecasts(
     pasts,
     node.records.bytesMax,
-    ({ memory }) => !isDefault(placeOf(node, memory.vhost, memory.name, 'cache-size')),
+    ({ memory }) => !isDefault(settingSourceOf(node, memory.vhost, memory.name, 'cache-size')),
   );
 
 export const keptPastsOf = (node: ClusterNode, nowMs: number): KeptPast[] =>
@@ -80,14 +80,14 @@ export interface IdShortageReport extends IdForecast {
 export const idShortagesOf = (node: ClusterNode, max: number, nowMs: number): IdShortageReport[] =>
   worstForecasts(idForecastsOf(node, keptPastsOf(node, nowMs)).filter(({ shortage }) => shortage !== undefined))
     .slice(0, max)
-    .map(one => ({ ...one, place: placeOf(node, one.vhost, one.queue, 'cache-ttl') }));
+    .map(one => ({ ...one, place: settingSourceOf(node, one.vhost, one.queue, 'cache-ttl') }));
 
 export const idShortageProblem = (report: IdShortageReport): FoundProblem => ({
   level: report.shortage!.inMs === 0 ? 'error' : 'warning',
   text: idForecastText(report),
   next: idShortageAdvice(
     report.shortage!,
-    report.place === 'argument' ? " in the queue's argument x-cache-ttl" : ` ${placeText(report.place)}`,
+    report.place === 'argument' ? " in the queue's argument x-cache-ttl" : ` ${sourceText(report.place)}`,
   ),
   about: { kind: 'queue', vhost: report.vhost, name: report.queue },
 });

@@ -6,7 +6,7 @@ import { mergeByKey } from '../../lib/maps.ts';
 import { ID_WINDOW_IDS_MAX } from '../../queue/commands/limits.ts';
 import type { Kept } from '../../queue/views/kept-past.ts';
 import { fittingTimes, MARGIN } from './fitting-times.ts';
-import { isDefault, placeOf, placeText, type SettingSource } from './forgetful-queues.ts';
+import { isDefault, type SettingSource, settingSourceOf, sourceText } from './forgetful-queues.ts';
 import { idForecastsOf, keptPastsOf } from './id-forecasts.ts';
 
 /** The keys in policies for the time and the number of each kind of entries. */
@@ -64,7 +64,7 @@ export function shortTimesOf(node: ClusterNode, max: number, nowMs: number): Sho
     for (const short of past.kept.flatMap(kept => shortfallOf(kept, fitting.get(kept)) ?? [])) {
       const isCut = short.cause === 'cut';
       if (found.length >= max && (!isCut || named.has(vhost))) continue;
-      const [time, count] = KEYS[short.kind].map(key => placeOf(node, vhost, queue, key));
+      const [time, count] = KEYS[short.kind].map(key => settingSourceOf(node, vhost, queue, key));
       if (isCut) named.add(vhost);
       if (isCut || !isDefault(time!)) found.push({ ...short, vhost, queue, time: time!, count, hasRoom });
     }
@@ -125,11 +125,11 @@ export function shortTimeProblem({
   const shorten =
     time === 'argument'
       ? `declare the queue again with x-${timeKey} ${value}, which deletes its messages and ${MEMORY_WORDS[kind]}`
-      : `set ${timeKey} to ${value} ${placeText(time)}, which deletes older ${timeKey === 'track' ? 'job states and results' : MEMORY_WORDS[kind]} at once`;
+      : `set ${timeKey} to ${value} ${sourceText(time)}, which deletes older ${timeKey === 'track' ? 'job states and results' : MEMORY_WORDS[kind]} at once`;
   const raise =
     neededCount === undefined || count === 'argument'
       ? 'spread the messages over several queues'
-      : `set ${countKey} to ${neededCount} ${placeText(count)}${kind === 'histories' ? ', and raise history-max-length-bytes if it is set' : ''}`;
+      : `set ${countKey} to ${neededCount} ${sourceText(count)}${kind === 'histories' ? ', and raise history-max-length-bytes if it is set' : ''}`;
   const steps = {
     cut: [hasRoom ? 'nothing needs to be done, because the nodes have room again' : 'give the nodes more memory'],
     memory: ['give the nodes more memory', shorten],

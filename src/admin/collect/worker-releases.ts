@@ -1,4 +1,4 @@
-import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { mergeByKey } from '../../lib/maps.ts';
 import type { ReleaseCounts } from '../../queue/rules/waiting/needed-releases.ts';
@@ -76,7 +76,7 @@ export const togetherWithoutRelease = (found: readonly Waiting[]): Waiting[] =>
 
 /** The releases of the partitions of a queue that this node leads. */
 export const releasesHere = (node: ClusterNode, queue: QueueRecord): readonly ReleaseCounts[][] =>
-  placesOf(queue).map(({ id, home }) => [...(node.leaderOf(home)?.machine.browser.releasesOf(id) ?? [])]);
+  locationsOf(queue).map(({ id, home }) => [...(node.leaderOf(home)?.machine.browser.releasesOf(id) ?? [])]);
 
 /** Combines the answers of all partitions, in each of which a worker has a consumer. */
 export const wholeReleases = (partitions: readonly (readonly ReleaseCounts[])[]): ReleaseCounts[] =>

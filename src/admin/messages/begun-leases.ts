@@ -4,7 +4,7 @@
  */
 
 import type { Result } from '../../broker/port/broker.ts';
-import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { succeeded } from '../../lib/result.ts';
 import { type AskingDependencies, queryLeader } from './query-leader.ts';
@@ -36,8 +36,8 @@ export class BegunLeases {
 
   async #ask(queue: QueueRecord): Ids {
     const ids = new Set<number>();
-    for (const place of placesOf(queue)) {
-      const answer = await queryLeader(this.#deps, 'lease-ids', { ...place, isPart: true }, {});
+    for (const location of locationsOf(queue)) {
+      const answer = await queryLeader(this.#deps, 'lease-ids', { ...location, isPart: true }, {});
       if (!answer.ok) return answer;
       for (const id of answer.value) ids.add(id);
     }

@@ -1,6 +1,6 @@
 import type { LeaseRow } from '../../broker/operators/lease-row.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { succeeded } from '../../lib/result.ts';
 import { type AskingDependencies, queryLeader } from './query-leader.ts';
 
@@ -12,8 +12,8 @@ export async function queueLeases(
 ): Promise<Result<LeaseRow[]>> {
   const rows: LeaseRow[] = [];
   let total = 0;
-  for (const place of placesOf(queue)) {
-    const response = await queryLeader(deps, 'leases', { ...place, isPart: true }, { id });
+  for (const location of locationsOf(queue)) {
+    const response = await queryLeader(deps, 'leases', { ...location, isPart: true }, { id });
     if (!response.ok) return response;
     rows.push(...response.value);
     total += response.value[0]?.total ?? 0;

@@ -17,11 +17,11 @@ export const decodedResult = <Given extends MessageResult>(given: Given): Omit<G
 export async function* piecesOfResult(
   deps: AskingDependencies,
   queue: QueueRecord,
-  { bytes, ...place }: ResultRest,
+  { bytes, ...location }: ResultRest,
   triesMax?: number,
 ): AsyncGenerator<Result<Buffer>> {
   for (let left = bytes; left > 0;) {
-    const response = await queryLeader(deps, 'result-piece', queue, { ...place, bytes: left }, triesMax);
+    const response = await queryLeader(deps, 'result-piece', queue, { ...location, bytes: left }, triesMax);
     if (!response.ok) return yield response;
     if (response.value.found === undefined) return;
     const piece = Buffer.from(response.value.found, 'base64');

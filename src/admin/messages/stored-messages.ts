@@ -11,7 +11,7 @@ import type {
 } from '../../broker/operators/waiting-dead-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
-import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { seemsToNeedRelease } from '../../broker/session/publishing/needed-release.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
 import { isRestoredQueue } from '../../broker/topology/restored-dead-letters.ts';
@@ -68,8 +68,8 @@ export class BackupReader {
   }
 
   /** Reads all messages of a queue or an exchange, page by page. */
-  async *read(place: BackupLocation): AsyncGenerator<Result<readonly StoredPiece[]>> {
-    const found = this.queuesOf(place);
+  async *read(location: BackupLocation): AsyncGenerator<Result<readonly StoredPiece[]>> {
+    const found = this.queuesOf(location);
     const [one] = found.ok ? found.value : [];
     if (!found.ok) yield found;
     else if (one && isStream(one.arguments)) yield* withOffsets(this.#deps, one, this.#readQueue(one));
@@ -77,8 +77,8 @@ export class BackupReader {
   }
 
   /** Returns the ids that a queue uses for deduplication. */
-  async *readIds(place: BackupLocation): AsyncGenerator<Result<Uint8Array>> {
-    const found = this.queuesOf(place);
+  async *readIds(location: BackupLocation): AsyncGenerator<Result<Uint8Array>> {
+    const found = this.queuesOf(location);
     if (!found.ok) yield found;
     else for (const queue of found.value) yield* readIds(this.#deps, queue);
   }
@@ -214,13 +214,13 @@ export class StoredMessages extends BackupReader {
 
   /** Begins to restore the messages of one backup. */
   storer(): MessageStorer {
-    return new MessageStorer(this.#deps, place => this.queuesOf(place));
+    return new MessageStorer(this.#deps, location => this.queuesOf(location));
   }
 }
 
 /** The two partitions of a moved queue are read one by one, because their positions can overlap after a recovery (R37). */
 const separatePlaces = (queue: QueueRecord): readonly QueueRecord[] =>
-  queue.previous && !queue.siblings ? placesOf(queue).map(place => ({ ...place, isPart: true })) : [queue];
+  queue.previous && !queue.siblings ? locationsOf(queue).map(location => ({ ...location, isPart: true })) : [queue];
 
 /** The notes of a message become headers, as in its next delivery. */
 const pieceOf = (
@@ -245,7 +245,7 @@ const decoded = (text: string | undefined): Uint8Array | undefined =>
 class MessageStorer {
   readonly #deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'queries' | 'by'>;
   readonly #deadLetters: DeadLetterStorer;
-  readonly #queuesOf: (place: BackupLocation) => Result<readonly QueueRecord[]>;
+  readonly #queuesOf: (location: BackupLocation) => Result<readonly QueueRecord[]>;
   /** The pieces of a large message that is still incomplete. */
   #pieces: StoredPiece[] = [];
   #bytes = 0;
@@ -254,7 +254,7 @@ class MessageStorer {
 
   constructor(
     deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'queries' | 'by'>,
-    queuesOf: (place: BackupLocation) => Result<readonly QueueRecord[]>,
+    queuesOf: (location: BackupLocation) => Result<readonly QueueRecord[]>,
   ) {
     this.#deps = deps;
     this.#deadLetters = new DeadLetterStorer({ ...deps, shards: deps.queries.shards });
@@ -262,14 +262,14 @@ class MessageStorer {
   }
 
   /** Restores the ids for deduplication. Must be called before the messages of the queue are restored. */
-  async storeIds(place: BackupLocation, ids: Uint8Array): Promise<Result<void>> {
-    const found = this.#queuesOf(place);
+  async storeIds(location: BackupLocation, ids: Uint8Array): Promise<Result<void>> {
+    const found = this.#queuesOf(location);
     const known = found.ok ? await rememberIds(this.#deps.gateway, found.value[0]!, ids) : found;
     return hasExpired(known) ? { ok: true, value: undefined } : known;
   }
 
   /** Stores the next pieces. Resolves when all complete messages are stored. */
-  async store(place: BackupLocation, pieces: readonly StoredPiece[], single?: SingleQueue): Promise<Result<Stored>> {
+  async store(location: BackupLocation, pieces: readonly StoredPiece[], single?: SingleQueue): Promise<Result<Stored>> {
     const messages: EarlierMessage[] = [];
     for (const piece of pieces) {
       this.#pieces.push(piece);
@@ -284,15 +284,15 @@ class MessageStorer {
       this.#pieces = [];
       this.#bytes = 0;
     }
-    if (single !== undefined) return this.#storeSingle(place, messages, single);
+    if (single !== undefined) return this.#storeSingle(location, messages, single);
     if (messages.length === 0) return { ok: true, value: { stored: 0, refused: 0 } };
-    if (place.deadLetters !== undefined) {
-      const result = await this.#deadLetters.store(place.vhost, place.deadLetters, messages.map(asNew));
+    if (location.deadLetters !== undefined) {
+      const result = await this.#deadLetters.store(location.vhost, location.deadLetters, messages.map(asNew));
       if (!result.ok) return result;
-      this.#note(place.vhost, place.deadLetters.queue, messages.length);
+      this.#note(location.vhost, location.deadLetters.queue, messages.length);
       return { ok: true, value: { stored: messages.length, refused: 0 } };
     }
-    const found = this.#queuesOf(place);
+    const found = this.#queuesOf(location);
     if (hasExpired(found)) return { ok: true, value: { stored: 0, refused: messages.length } };
     if (!found.ok) return found;
     const [queue] = found.value;
@@ -306,8 +306,12 @@ class MessageStorer {
     return failure ?? { ok: true, value: { stored, refused: messages.length - stored } };
   }
 
-  async #storeSingle(place: BackupLocation, messages: EarlierMessage[], single: SingleQueue): Promise<Result<Stored>> {
-    const { vhost, queue: name } = place;
+  async #storeSingle(
+    location: BackupLocation,
+    messages: EarlierMessage[],
+    single: SingleQueue,
+  ): Promise<Result<Stored>> {
+    const { vhost, queue: name } = location;
     const queue = this.#deps.gateway.topology.queue(vhost, name);
     if (queue === undefined) return failed({ code: 'no-queue', vhost, name });
     this.#single ??= new SingleQueueRestore(queue, single, this.#deps);
@@ -350,12 +354,12 @@ const isSound = (block: Uint8Array): boolean =>
  * was already read, so all are read again. A restore ignores ids that it gets twice.
  */
 async function* readIds(deps: BackupReaderDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
-  const places = (): string => {
+  const locations = (): string => {
     const now = deps.gateway.topology.queueById(queue.id);
-    return JSON.stringify(now && [now.moves, now.partCount, placesOf(now).map(({ id }) => id)]);
+    return JSON.stringify(now && [now.moves, now.partCount, locationsOf(now).map(({ id }) => id)]);
   };
   for (let round = 0; round < ID_ROUNDS_MAX; round++) {
-    const before = places();
+    const before = locations();
     for (let from: number | undefined = 0; from !== undefined;) {
       const page: Result<KnownIdPage> = await queryLeader(deps, 'known-ids', queue, { from }, TRIES_MAX);
       if (!page.ok) {
@@ -365,7 +369,7 @@ async function* readIds(deps: BackupReaderDependencies, queue: QueueRecord): Asy
       if (page.value.ids.length > 0) yield { ok: true, value: encodeIds(page.value.ids) };
       from = page.value.next;
     }
-    if (places() === before) return;
+    if (locations() === before) return;
   }
   yield failed({ code: 'unavailable', text: `the partitions of queue '${queue.name}' keep changing` });
 }
@@ -394,8 +398,8 @@ async function* readDeadLetters(
         return;
       }
       for (const rows of together(page.value.rows)) {
-        const place = backupLocationOf(rows[0]!);
-        yield { ok: true, value: { place, pieces: rows.map(firstPieceOf) } };
+        const location = backupLocationOf(rows[0]!);
+        yield { ok: true, value: { place: location, pieces: rows.map(firstPieceOf) } };
         const { queue, number, length, block } = rows.at(-1)!;
         for (let through = block.length; through < length;) {
           const wanted = { from: { queue, number }, countMax: 1, skip: through };
@@ -407,7 +411,7 @@ async function* readDeadLetters(
           const rest = next.value.rows.find(row => row.queue === queue && row.number === number);
           through = rest === undefined ? length : through + rest.block.length;
           const piece = rest && { ...GONE, block: rest.block, continues: through < length, gone: false };
-          yield { ok: true, value: { place, pieces: [piece ?? GONE] } };
+          yield { ok: true, value: { place: location, pieces: [piece ?? GONE] } };
         }
       }
       from = page.value.next;

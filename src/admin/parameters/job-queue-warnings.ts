@@ -39,7 +39,7 @@ export function jobQueueWarnings(gateway: Gateway, place: NameInVhost, rate?: nu
 /** Warns of the `fields` of a declaration that are not `known`, and of its arguments that queues do not have. */
 export function unknownFields(fields: readonly string[], known: readonly string[], table: FieldTable): string[] {
   const warning = (kind: string, name: string): string =>
-    `the ${kind} '${name.slice(0, NAME_LENGTH_MAX)}' has no effect: ${properPlaceOf(name) ?? 'it is unknown'}`;
+    `the ${kind} '${name.slice(0, NAME_LENGTH_MAX)}' has no effect: ${adviceOnSetting(name) ?? 'it is unknown'}`;
   return [
     ...fields
       .filter(name => !known.includes(name))
@@ -55,7 +55,7 @@ export function unknownFields(fields: readonly string[], known: readonly string[
 const isArgument = (name: string): boolean => QUEUE_ARGUMENTS.some(argument => argument.name === name);
 
 /** Says where a setting or an argument of a job queue belongs. Undefined: the name is neither. */
-export function properPlaceOf(name: string): string | undefined {
+export function adviceOnSetting(name: string): string | undefined {
   const key = name.replace(/^x-/, '').replaceAll('_', '-');
   if (JOB_SETTING_KEYS.includes(key)) return `put '${key}' into "settings"`;
   return isArgument(`x-${key}`) ? `put 'x-${key}' into "arguments"` : undefined;

@@ -1,7 +1,7 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { type MessagePosition, positionsAt } from '../../broker/operators/partition-positions.ts';
 import { QueueTaker, type TakeAnswer } from '../../broker/operators/queue-taker.ts';
-import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { MessageOrigin } from '../../message/message-block.ts';
 
 /** A message that no consumer gets while an operator replaces or rejects it. */
@@ -22,7 +22,7 @@ export async function holdMessage(
   place: MessagePosition,
 ): Promise<HeldMessage | undefined> {
   const current = gateway.topology.current(queue);
-  for (const [i, part] of placesOf(current).entries()) {
+  for (const [i, part] of locationsOf(current).entries()) {
     const [own] = positionsAt(current, i, [place]);
     const home = own && gateway.home(part.home);
     if (home === undefined) continue;

@@ -75,13 +75,13 @@ export async function dryRunPage(
   },
   from: QueuePosition | undefined,
 ): Promise<Result<DryRunPage>> {
-  const { places, count = Number.POSITIVE_INFINITY } = placed(request);
+  const { places: positions, count = Number.POSITIVE_INFINITY } = placed(request);
   const search = { ...searchIn(request), isCertain: kind === 'delete' };
   // A real deletion first cuts the matches to `count`, and then skips the running jobs among them. The dry run must do the same.
   const isCut = kind === 'delete' && request.count !== undefined;
   const page = await queryLeader(deps, 'found-messages', source, {
     search,
-    places: isCut ? places?.slice(0, count) : places,
+    places: isCut ? positions?.slice(0, count) : positions,
     from,
     through: request.throughParts?.[partitionOfPosition(from?.position ?? 0)] ?? request.through,
     countMax: isCut ? WANTED_MAX : PAGE_MAX,

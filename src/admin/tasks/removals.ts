@@ -3,7 +3,7 @@ import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts
 import { boundOf, NOT_SHOWN, parseShown, type QueueToClear, shownText } from '../../broker/operators/shown-queues.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { moreThanShown } from '../../broker/port/broker-error.ts';
-import { type ExchangeRecord, homeKey, placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { type ExchangeRecord, homeKey, locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
 import type { ContentsDryRun, QueuesDryRun } from '../../http-api/services.ts';
 import type { QueueId } from '../../lib/ids.ts';
@@ -46,8 +46,8 @@ export class Removals {
   async ofQueues(kind: ClearingKind, queues: readonly QueueRecord[]): Promise<Result<Omit<QueuesDryRun, 'missing'>>> {
     // The entries are read before the counts, so each message that they cover is counted.
     const entries: Record<string, number> = {};
-    for (const [key, place] of new Map(queues.flatMap(placesOf).map(place => [homeKey(place), place]))) {
-      const mark = await queryLeader(this.#deps, 'queue-mark', { ...place, isPart: true }, {});
+    for (const [key, location] of new Map(queues.flatMap(locationsOf).map(location => [homeKey(location), location]))) {
+      const mark = await queryLeader(this.#deps, 'queue-mark', { ...location, isPart: true }, {});
       if (!mark.ok) return mark;
       entries[key] = mark.value.entry;
     }

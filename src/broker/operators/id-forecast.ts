@@ -32,6 +32,6 @@ export function idForecastText({ vhost, queue, perSecond, wantedMs, neededBytes,
     : `${need}: in about ${durationText(shortage.inMs)}, a node's budget for records is full, and the queue refuses jobs with new ids`;
 }
 
-/** `place` says where the queue's `cache-ttl` is set. */
-export const idShortageAdvice = ({ fitsMs }: IdShortage, place = ''): string =>
-  `give the nodes more memory, or set cache-ttl to ${Math.max(1, Math.floor(fitsMs / 1_000)) * 1_000}${place}, after which a job with an older id runs again; see docs/operate/capacity.md`;
+/** `where` says where the queue's `cache-ttl` is set. */
+export const idShortageAdvice = ({ fitsMs }: IdShortage, where = ''): string =>
+  `give the nodes more memory, or set cache-ttl to ${Math.max(1, Math.floor(fitsMs / 1_000)) * 1_000}${where}, after which a job with an older id runs again; see docs/operate/capacity.md`;

@@ -1,7 +1,7 @@
 import { NO_QUEUE_ID } from '../../lib/ids.ts';
 import type { ProducerSequence } from '../../message/message-block.ts';
 import type { ClusterGateway, Decision, Home } from '../gateway/gateway.ts';
-import { placesOf, type QueueRecord } from '../records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../records/topology-records.ts';
 
 const NOTHING = new Uint8Array(0);
 
@@ -12,7 +12,7 @@ export async function isKnownPublish(
   producerSequence: ProducerSequence,
 ): Promise<boolean | undefined> {
   if (!gateway.mayRoute()) return undefined;
-  const homes = placesOf(gateway.topology.current(queue)).flatMap(({ home }) => gateway.home(home) ?? []);
+  const homes = locationsOf(gateway.topology.current(queue)).flatMap(({ home }) => gateway.home(home) ?? []);
   const answers = await Promise.all(homes.map(home => knows(home, producerSequence)));
   return answers.includes(true) || (answers.includes(undefined) ? undefined : false);
 }

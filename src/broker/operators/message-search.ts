@@ -123,7 +123,7 @@ export const soughtIn = (
   standing,
 });
 
-/** Stands for the id under which queues track a message, or its key, in place of the name of a header. */
+/** Stands for the id under which queues track a message, or its key, instead of the name of a header. */
 export const JOB_ID = '@id';
 /** Only this part of a body is searched. */
 export const SEARCHED_BODY_BYTES = 512 * 1024;
@@ -207,12 +207,12 @@ export const hasEmptyText = (search: MessageSearch): boolean =>
 
 type Matcher = (message: SoughtMessage) => boolean | Doubt;
 
-/** Returns the function that tests the messages of the queue with the name `place`. */
-export function messageMatcher(search: MessageSearch, place = ''): Matcher {
+/** Returns the function that tests the messages of the queue with the name `queueName`. */
+export function messageMatcher(search: MessageSearch, queueName = ''): Matcher {
   const { isCertain = false } = search;
   if (isCertain && hasEmptyText(search)) return () => false;
   const parts = partsOf(search);
-  const matchers = parts.map(part => partMatcher({ ...part, isCertain }, place));
+  const matchers = parts.map(part => partMatcher({ ...part, isCertain }, queueName));
   // A deletion by age skips delayed messages, unless its filter names a job state. A job that is due next month may be old, but is still
   // wanted.
   const sparesDelayed = isCertain && hasTimes(search) && parts.every(({ jobState }) => jobState === undefined);
@@ -229,7 +229,7 @@ export function messageMatcher(search: MessageSearch, place = ''): Matcher {
 
 const READY: Standing = { isReady: true, returns: 0 };
 
-function partMatcher(search: MessageSearch, place: string): Matcher {
+function partMatcher(search: MessageSearch, queueName: string): Matcher {
   const {
     key,
     beforeMs = Number.POSITIVE_INFINITY,
@@ -248,12 +248,13 @@ function partMatcher(search: MessageSearch, place: string): Matcher {
   const isInText = text === undefined ? undefined : match === 'part' ? textPart(text).isInBody : isIn(text);
   const isLike = key === undefined ? undefined : keyPattern(key);
   const hasFailed =
-    failure && isOfKind(failure, jobState && includesRetrying(jobState) ? lastAttemptIn(place) : finalFailureIn(place));
+    failure &&
+    isOfKind(failure, jobState && includesRetrying(jobState) ? lastAttemptIn(queueName) : finalFailureIn(queueName));
   const hasAge = (search.beforeMs ?? search.afterMs) !== undefined;
   return message => {
     const { routingKey, properties, body, standing = READY } = message;
     const { headers } = properties;
-    if (jobState !== undefined && !isInState(jobState, standing, properties, place)) return false;
+    if (jobState !== undefined && !isInState(jobState, standing, properties, queueName)) return false;
     if (!wanted.every(isMet => isMet(message))) return false;
     if (name !== undefined && jobNameOf(properties, searchedBodyPart(body))?.name !== name) return false;
     if (search.withoutPolls && isChordPoll(properties)) return false;
@@ -285,23 +286,25 @@ function timeOf({ properties, arrival }: SoughtMessage): TimeSpan {
 type FailureOf = (message: SoughtMessage) => FailureKind | undefined;
 
 const deathIn =
-  (place: string): FailureOf =>
+  (queueName: string): FailureOf =>
   ({ properties: { headers } }) => {
-    const death = lastDeathOf(headers, undefined, place);
+    const death = lastDeathOf(headers, undefined, queueName);
     return death && { queue: death.queue, reason: failureReasonIn(headers) ?? death.reason };
   };
 
 const lastAttemptIn =
-  (place: string): FailureOf =>
+  (queueName: string): FailureOf =>
   ({ standing }) =>
-    standing?.failure && { queue: place, reason: standing.failure.reason };
+    standing?.failure && { queue: queueName, reason: standing.failure.reason };
 
 /** The failure of a dead letter, or of a job on hold. */
-function finalFailureIn(place: string): FailureOf {
-  const death = deathIn(place);
+function finalFailureIn(queueName: string): FailureOf {
+  const death = deathIn(queueName);
   return message => {
     const { standing = READY } = message;
-    return isOnHold(standing) ? { queue: place, reason: standing.failure?.reason ?? RESTORED_ON_HOLD } : death(message);
+    return isOnHold(standing)
+      ? { queue: queueName, reason: standing.failure?.reason ?? RESTORED_ON_HOLD }
+      : death(message);
   };
 }
 

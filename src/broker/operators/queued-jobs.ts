@@ -16,7 +16,7 @@ export interface Standing {
   readonly failure?: { readonly reason: string } | undefined;
 }
 
-/** Whether the job has failed for good, and keeps its place in its queue (`x-on-failure: hold`). */
+/** Whether the job has failed for good, and keeps its position in its queue (`x-on-failure: hold`). */
 export const isOnHold = ({ restsUntilMs }: Pick<Standing, 'restsUntilMs'>): boolean => restsUntilMs === ON_HOLD_MS;
 
 /** Returns the state of the job in a message. `queueName` is the name of the queue that has the message. */

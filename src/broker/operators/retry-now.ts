@@ -1,7 +1,7 @@
 import { REMOVED_MAX } from '../../queue/commands/limits.ts';
 import { ask } from '../gateway/ask-home.ts';
 import type { ClusterGateway, Decision } from '../gateway/gateway.ts';
-import { placesOf, type QueueRecord } from '../records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../records/topology-records.ts';
 import { positionsAt } from './partition-positions.ts';
 import type { QueuedMessageRow } from './queued-message.ts';
 
@@ -16,7 +16,7 @@ export async function retryNow(
 ): Promise<number | undefined> {
   const current = gateway.topology.current(queue);
   const asked: Promise<Decision | undefined>[] = [];
-  for (const [i, partition] of placesOf(current).entries()) {
+  for (const [i, partition] of locationsOf(current).entries()) {
     const home = gateway.home(partition.home);
     if (home === undefined) return undefined;
     home.introduce(partition.id, gateway.settings.of(partition));

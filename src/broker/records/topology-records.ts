@@ -107,10 +107,10 @@ export function partitionsOf(queue: QueueRecord): readonly QueueRecord[] {
 }
 
 /**
- * All places of a queue's messages. They differ from `partitionsOf` if a queue has got further partitions while it moved: its first partition
+ * All locations of a queue's messages. They differ from `partitionsOf` if a queue has got further partitions while it moved: its first partition
  * then has messages in two shards, and the former one comes last here.
  */
-export const placesOf = (queue: QueueRecord): readonly QueueRecord[] =>
+export const locationsOf = (queue: QueueRecord): readonly QueueRecord[] =>
   queue.siblings === undefined || queue.previous === undefined
     ? partitionsOf(queue)
     : [...partitionsOf(queue), queue.previous];

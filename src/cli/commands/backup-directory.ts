@@ -11,7 +11,7 @@ import { WrongInput } from '../../node/config/text-input.ts';
 import { readStoppedCluster, type StoppedCluster } from '../../node/store/stopped-cluster.ts';
 import { readDeadLetters, readMessages } from '../../protocols/grpc/admin/backup-calls.ts';
 import { writeBackup } from '../lib/backup-file.ts';
-import { checkReplaceable, type Place, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
+import { checkReplaceable, type MessageLocation, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
 import { complain, EXIT_OK, EXIT_PARTLY } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
 
@@ -53,7 +53,7 @@ const nameOf = ({ vhost, name }: QueueRecord): string => printable(`queue '${nam
 const queuesOf = ({ topology }: StoppedCluster): readonly QueueRecord[] =>
   topology.queues().filter(({ exclusiveOwner }) => exclusiveOwner === undefined);
 
-const delayingExchangesOf = ({ topology }: StoppedCluster): Place[] =>
+const delayingExchangesOf = ({ topology }: StoppedCluster): MessageLocation[] =>
   topology
     .exchanges()
     .filter(({ vhost, name }) => topology.exchange(vhost, name)?.delays === true)
@@ -65,7 +65,7 @@ const sourceOf = (cluster: StoppedCluster): Source => ({
     isOfDirectory: true,
     ...(cluster.atMs !== undefined && { stateAtMs: BigInt(Math.floor(cluster.atMs)) }),
   },
-  places: async () => [
+  locations: async () => [
     ...delayingExchangesOf(cluster),
     ...queuesOf(cluster).map(({ vhost, name }) => ({ vhost, queue: name })),
   ],
@@ -81,7 +81,7 @@ const sourceOf = (cluster: StoppedCluster): Source => ({
 
 interface Gap {
   /** Undefined: it may concern any queue. */
-  readonly place?: Place;
+  readonly place?: MessageLocation;
   readonly text: string;
   readonly isVolatile?: true;
 }

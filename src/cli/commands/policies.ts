@@ -54,31 +54,31 @@ async function runSet({ positionals: [name, pattern, text], flags }: Given, ofOp
   if (!Number.isFinite(priority)) return complain(`--priority is "${flags.get('priority')}"; it must be a number`);
   const applyTo = flags.get('apply-to') || 'all';
   const definition = jsonArgument('DEFINITION', text!);
-  const place = { vhost: vhostIn(flags), name: name! };
+  const key = { vhost: vhostIn(flags), name: name! };
   const isAdditive = flags.has('additive');
   const component = componentOf(ofOperators, isAdditive);
   const value = { pattern: pattern!, priority, 'apply-to': applyTo, definition: parseJson(definition) ?? null };
   return withAdmin(flags, async client => {
-    const shown = await agreeToChange(client, { ...place, component, value: jsonText(value) }, flags);
+    const shown = await agreeToChange(client, { ...key, component, value: jsonText(value) }, flags);
     if (flags.has('dry-run')) return reportNoChange();
-    await sendChange(client, { kind: 'policy', ...place, component, value, shown });
+    await sendChange(client, { kind: 'policy', ...key, component, value, shown });
     if (ofOperators) return EXIT_OK;
-    const { hasOrdinary, hasAdditive } = await kindsNamed(client, place.vhost, place.name);
-    if (hasOrdinary && hasAdditive) tellOfNamesake(place.name, !isAdditive);
+    const { hasOrdinary, hasAdditive } = await kindsNamed(client, key.vhost, key.name);
+    if (hasOrdinary && hasAdditive) tellOfNamesake(key.name, !isAdditive);
     return EXIT_OK;
   });
 }
 
 function runClear({ positionals: [name], flags }: Given, ofOperators: boolean): Promise<number> {
-  const place = { vhost: vhostIn(flags), name: name! };
+  const key = { vhost: vhostIn(flags), name: name! };
   return withAdmin(flags, async client => {
-    const { hasOrdinary, hasAdditive } = await kindsNamed(client, place.vhost, place.name);
+    const { hasOrdinary, hasAdditive } = await kindsNamed(client, key.vhost, key.name);
     const isAdditive = !ofOperators && (flags.has('additive') || (hasAdditive && !hasOrdinary));
-    const parameter = { ...place, component: componentOf(ofOperators, isAdditive) };
+    const parameter = { ...key, component: componentOf(ofOperators, isAdditive) };
     const shown = await agreeToChange(client, parameter, flags);
     if (flags.has('dry-run')) return reportNoChange();
     await sendChange(client, { kind: 'policy', ...parameter, shown });
-    if (!ofOperators && hasOrdinary && hasAdditive) tellOfNamesake(place.name, !isAdditive);
+    if (!ofOperators && hasOrdinary && hasAdditive) tellOfNamesake(key.name, !isAdditive);
     return EXIT_OK;
   });
 }

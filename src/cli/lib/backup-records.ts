@@ -15,25 +15,25 @@ import { type AddRecord, isStream, type OpenBackup, withBackup } from './backup-
 import { complain, inform, printLines } from './command.ts';
 import { type ShowProgress, withProgress } from './progress-line.ts';
 
-/** A place of messages: a queue, or an exchange that delays messages. */
-export interface Place {
+/** A location of messages: a queue, or an exchange that delays messages. */
+export interface MessageLocation {
   readonly vhost: string;
   readonly queue?: string;
   readonly exchange?: string;
 }
 
-export type PlaceRequest = Place & { readonly withoutMessages?: true; readonly onlyMessages?: true };
+export type LocationRequest = MessageLocation & { readonly withoutMessages?: true; readonly onlyMessages?: true };
 
 type Page = Exclude<MessageInitShape<typeof StoreMessagesRequestSchema>, { $typeName: string }>;
-type PageOfPlace = Pick<Page, 'messages' | 'knownIds' | 'setByOperator'>;
+type PageOfLocation = Pick<Page, 'messages' | 'knownIds' | 'setByOperator'>;
 
 /** A running cluster, or a data directory. */
 export interface Source {
   readonly origin: Pick<BackupOrigin, 'clusterId' | 'isOfDirectory' | 'stateAtMs'>;
   /** Without exclusive queues, which end with their connections. */
-  places(): Promise<readonly Place[]>;
+  locations(): Promise<readonly MessageLocation[]>;
   definitions(): AsyncIterable<{ readonly json: Uint8Array }> | Iterable<{ readonly json: Uint8Array }>;
-  read(request: PlaceRequest): AsyncIterable<PageOfPlace>;
+  read(request: LocationRequest): AsyncIterable<PageOfLocation>;
   deadLettersAndJobStates(): AsyncIterable<MessageInitShape<typeof StoreMessagesRequestSchema>>;
 }
 
@@ -75,21 +75,24 @@ export async function saveAll(source: Source, add: AddRecord, show: ShowProgress
   const origin = { ...source.origin, beganAtMs: BigInt(Math.floor(new SystemClock().wallMs())) };
   show('saving the definitions');
   // The list comes first, so that the definitions have every place whose messages are saved.
-  const places = await source.places();
+  const locations = await source.locations();
   for await (const { json } of source.definitions()) await add('definitions', json);
   await save('saving the definitions', { origin });
   // A job that runs again after a restore publishes its next job again. An id that is newer than the first job would drop the next one.
-  for (const place of places.filter(({ queue }) => queue !== undefined)) {
-    for await (const { messages = [], knownIds, setByOperator } of source.read({ ...place, withoutMessages: true })) {
+  for (const location of locations.filter(({ queue }) => queue !== undefined)) {
+    for await (const { messages = [], knownIds, setByOperator } of source.read({
+      ...location,
+      withoutMessages: true,
+    })) {
       if (messages.length > 0) break;
-      await save('saving ids', { ...place, ...(knownIds && { knownIds }), ...(setByOperator && { setByOperator }) });
+      await save('saving ids', { ...location, ...(knownIds && { knownIds }), ...(setByOperator && { setByOperator }) });
     }
   }
-  for (const [index, place] of places.entries()) {
-    const step = `saving queue ${index + 1} of ${places.length}`;
+  for (const [index, location] of locations.entries()) {
+    const step = `saving queue ${index + 1} of ${locations.length}`;
     show(`${step}: ${countText(count)} so far`);
-    for await (const { messages = [] } of source.read({ ...place, onlyMessages: true }))
-      if (messages.length > 0) await save(step, { ...place, messages });
+    for await (const { messages = [] } of source.read({ ...location, onlyMessages: true }))
+      if (messages.length > 0) await save(step, { ...location, messages });
   }
   // Dead letters and job states come last, because messages may be dead-lettered or done during the backup.
   for await (const page of source.deadLettersAndJobStates()) {

@@ -90,8 +90,8 @@ export function configWarnings(
 /** Returns the configuration of a node from its file, the environment, and the files that these name. */
 export function readConfig(path: string | undefined, environment: Environment, only?: readonly string[]): ConfigResult {
   const { result } = readFiles(path, environment, only);
-  const placed = result.ok ? withZone(result.value) : result;
-  return placed.ok ? withPassword(placed.value) : placed;
+  const zoned = result.ok ? withZone(result.value) : result;
+  return zoned.ok ? withPassword(zoned.value) : zoned;
 }
 
 export const FIRST_USER_SETTINGS = ['defaultUser', 'defaultPassword', 'defaultPasswordFile'];

@@ -80,19 +80,19 @@ function show(operation: BulkOperation, counts: Counts, withFilter: boolean): vo
 /** Runs the dry run page by page, and returns the totals. */
 async function lookAt(client: AdminClient, given: Given, command: BulkCommand): Promise<Counts> {
   const { operation, request } = command;
-  const place = [vhostIn(given.flags), given.positionals[0]!] as const;
+  const vhostAndQueue = [vhostIn(given.flags), given.positionals[0]!] as const;
   let [counts, after]: [Counts, (string | number | undefined)?] = [{ messages: 0 }];
   do {
     const count = typeof request.count === 'number' ? request.count - counts.messages : undefined;
     const page: Fields = { ...withFixedTimes(request, counts), shown: counts.shown, after };
     const response =
       operation === 'replay'
-        ? await client.api('POST', at('warren/queues/:vhost/:queue/replay', ...place), {
+        ? await client.api('POST', at('warren/queues/:vhost/:queue/replay', ...vhostAndQueue), {
             ...page,
             dry_run: true,
             details: true,
           })
-        : await client.api('POST', at('warren/queues/:vhost/:queue/dry-run', ...place), {
+        : await client.api('POST', at('warren/queues/:vhost/:queue/dry-run', ...vhostAndQueue), {
             ...page,
             operation,
             count,

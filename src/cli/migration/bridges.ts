@@ -50,14 +50,14 @@ export async function putBridge(
     'src-uri': other.uriOf(vhost),
   });
   const stored = bridges.find(bridge => bridge.vhost === vhost && bridge.name === name);
-  const place = { kind: 'parameter', vhost, component: SHOVEL, name } as const;
+  const key = { kind: 'parameter', vhost, component: SHOVEL, name } as const;
   if (stored !== undefined && isSame(parseJson(stored.value), parseJson(value))) {
     // Setting it again starts a bridge that has never run, but not one that an operator has paused.
-    if (stored.isPaused) await sendChange(client, { ...place, value: stored.value });
+    if (stored.isPaused) await sendChange(client, { ...key, value: stored.value });
   } else if (stored?.isPaused) {
     const path = at('parameters/:component/:vhost/:name', SHOVEL, vhost, name);
     await client.api('PUT', path, { value: parseJson(value), paused: true });
-  } else await sendChange(client, { ...place, value });
+  } else await sendChange(client, { ...key, value });
 }
 
 /** Returns the current move. Undefined if there is none, and an error text if it cannot continue. */

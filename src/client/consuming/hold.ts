@@ -52,7 +52,7 @@ export class Hold {
   onAbort: ((reason: WarrenError) => void) | undefined;
   /** How the message is settled if its consumer stops before the handler has ended. */
   atStop = GIVEN_BACK;
-  /** What a renewal of the lease reports in place of the settlement that the stream gets; undefined: the same. */
+  /** What a renewal of the lease reports instead of the settlement that the stream gets; undefined: the same. */
   byLease: Settled | undefined;
   readonly #headers: NonNullable<Delivery['message']>['headers'] | undefined;
   #state: HoldState = 'held';

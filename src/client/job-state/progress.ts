@@ -129,7 +129,7 @@ export class Progress {
     return this.#steps.has(name) ? this.#resultOf(name) : undefined;
   }
 
-  /** Saves a value among the steps, in place of an earlier one. Unlike a step, it rejects unless the value is stored. */
+  /** Saves a value among the steps, and replaces an earlier one. Unlike a step, it rejects unless the value is stored. */
   async record(name: string, value: unknown): Promise<void> {
     const step = savedValueOf(value);
     if (!this.#fits(this.#progress, [name, step])) throw new PermanentError(NO_ROOM);

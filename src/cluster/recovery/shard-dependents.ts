@@ -6,7 +6,7 @@ import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import {
   type Destination,
   exchangeDestination,
-  placesOf,
+  locationsOf,
   type QueueRecord,
   queueDestination,
   shardOf,
@@ -28,7 +28,7 @@ type Waits = (vhost: string, exchange: string, key?: string) => boolean;
 /** Returns the queues of the shard, and everything else that waits for it. The routing keys of bindings are not compared. */
 export function dependentsOf(group: GroupId, { topology, settings, parameters, members }: MetadataMachine): LostShard {
   const all = topology.queues();
-  const own = new Set(all.filter(queue => placesOf(queue).some(place => shardOf(place) === group)));
+  const own = new Set(all.filter(queue => locationsOf(queue).some(location => shardOf(location) === group)));
   // Each node chooses the shard for its delayed messages, and some messages choose their own. So any shard may have some.
   const delayed = topology.exchanges().filter(({ id }) => topology.linkedExchange(id).delays);
   const reaching = withSources(topology, [

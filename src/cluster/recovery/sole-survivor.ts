@@ -1,4 +1,4 @@
-import { placesOf, shardOf } from '../../broker/records/topology-records.ts';
+import { locationsOf, shardOf } from '../../broker/records/topology-records.ts';
 import { ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, incarnation, METADATA_GROUP, type NodeId, type Term } from '../../lib/ids.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
@@ -204,7 +204,7 @@ function firstEntries({ members, topology, version }: MetadataMachine, group: Gr
     );
   const leaseEnds = topology
     .queues()
-    .flatMap(placesOf)
+    .flatMap(locationsOf)
     .filter(place => shardOf(place) === group)
     .map(({ id }): Command => ({ kind: 'drop-lost', queue: id, positions: [], letters: [] }));
   const all: Command[] = [

@@ -90,13 +90,13 @@ export function convertStreamListeners(conf: ConfSettings): void {
   if (isImplied) setListenAddresses(conf, 'stream', [[{ port: CLIENT_PORTS.stream.port }, undefined]]);
   for (const [section, port] of STREAM_LISTS) {
     const none = conf.take(section);
-    const places = conf.takeAll(section).map(line => {
+    const addresses = conf.takeAll(section).map(line => {
       if (port === 'streamTls' && !has('tls.certificateFile')) refuse(line, NEEDS_CERTIFICATE);
       return [addressOf(line), line] as const;
     });
     if (none?.value === 'none') conf.set(portOption(port), OFF, none);
     else if (none !== undefined) refuse(none, 'it must be none, or a name must follow the key');
-    else if (places.length > 0) setListenAddresses(conf, port, places);
+    else if (addresses.length > 0) setListenAddresses(conf, port, addresses);
   }
 }
 
@@ -155,15 +155,15 @@ function convertOldListener(conf: ConfSettings): void {
 function setListenAddresses(
   conf: ConfSettings,
   name: PortName,
-  places: readonly (readonly [ListenAddress, ConfLine | undefined])[],
+  addresses: readonly (readonly [ListenAddress, ConfLine | undefined])[],
 ): void {
   if (conf.isGiven(portOption(name))) return;
   const isAmqp = name === 'amqp' || name === 'amqpTls';
   const isElsewhere = conf.isGiven('listen.host') || (isAmqp && conf.isGiven('listen.amqpHosts'));
-  const written = places.map(([{ host = isElsewhere ? undefined : EVERYWHERE, port }]) =>
+  const written = addresses.map(([{ host = isElsewhere ? undefined : EVERYWHERE, port }]) =>
     host === undefined ? `${port}` : `${host}:${port}`,
   );
-  const [first] = places;
+  const [first] = addresses;
   conf.set(ADDRESSES, { ...(conf.document[ADDRESSES] as object | undefined), [name]: written }, first![1]);
   if (first![1] !== undefined) conf.sources.set(portOption(name), first![1]);
 }

@@ -40,7 +40,7 @@ export interface ChangedDefinitionsDependencies {
   readonly clock: Pick<Clock, 'after'>;
   readonly logger: Logger;
   readonly nextTurn: () => Promise<void>;
-  /** Undefined while the node has no place in the cluster. The same applies to `gateway`. */
+  /** Undefined while the node has no session in the cluster. The same applies to `gateway`. */
   readonly management: () => Management | undefined;
   readonly gateway: () => (RemovalsGateway & { readonly version: number }) | undefined;
 }

@@ -1,10 +1,10 @@
-import { askAllPlaces, type Received } from '../../admin/collect/ask-leader.ts';
+import { askAllLocations, type Received } from '../../admin/collect/ask-leader.ts';
 import { backupResponses } from '../../admin/collect/leader-responses.ts';
 import { MessageReader } from '../../admin/collect/message-reader.ts';
 import { exportDefinitions } from '../../admin/definitions/export.ts';
 import { BackupReader } from '../../admin/messages/stored-messages.ts';
 import type { AskLeader } from '../../broker/operators/leader-queries.ts';
-import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
 import { copyIdOf } from '../../cluster/metadata/formation.ts';
 import { inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
@@ -80,7 +80,7 @@ export class StoppedCluster {
     const askOne = async (name: keyof typeof all, { id, home, isPart }: Parameters<AskLeader>[1], request: object) =>
       all[name](this.#shardOf(home), { ...request, queue: id, isPart } as never);
     const queries = {
-      ask: askAllPlaces(topology, askOne as AskLeader),
+      ask: askAllLocations(topology, askOne as AskLeader),
       shards: () => [...shards.keys()],
       homes: () => [...shards.keys()].map(group => ({ kind: 'shard', group }) as const),
     };
@@ -105,7 +105,7 @@ export class StoppedCluster {
   /** The share of a queue's messages that the directory has. Queues that are not durable were only in the memory of a node. */
   shareOf(queue: QueueRecord): 'all' | 'some' | 'none' | 'volatile' {
     if (queue.home.kind === 'volatile') return 'volatile';
-    const areThere = placesOf(queue).map(({ home }) => this.#shardOf(home) !== this.#empty);
+    const areThere = locationsOf(queue).map(({ home }) => this.#shardOf(home) !== this.#empty);
     if (!areThere.includes(false)) return 'all';
     return areThere.includes(true) ? 'some' : 'none';
   }

@@ -46,11 +46,11 @@ export type AskApi = (
 
 /** Copies the body, because its buffers are reused (design rule R20). The body for `amq.job-queue` is the name of the queue. */
 export function callOf(vhost: string, request: Pick<AmqpPublish, 'routingKey' | 'body'>): HttpCall {
-  const place = encodeURIComponent(vhost.toWellFormed());
+  const encodedVhost = encodeURIComponent(vhost.toWellFormed());
   if (request.routingKey === RENEWAL_KEY)
-    return { method: 'POST', path: `warren/leases/${place}`, body: concatBytes(request.body) };
+    return { method: 'POST', path: `warren/leases/${encodedVhost}`, body: concatBytes(request.body) };
   const queue = encodeURIComponent(nameIn(request));
-  return { method: 'PUT', path: `warren/job-queues/${place}/${queue}`, body: new Uint8Array(0) };
+  return { method: 'PUT', path: `warren/job-queues/${encodedVhost}/${queue}`, body: new Uint8Array(0) };
 }
 
 /** More than the longest name of a queue, so a name that is cut is still refused. */

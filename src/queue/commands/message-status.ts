@@ -17,7 +17,7 @@ import { END_TEXT_CHARS_MAX, REMEMBERED_MAX } from './limits.ts';
 
 /**
  * The states of a message in one queue. `unknown`: the queue does not know the id. `delayed`: it waits for a certain time. `running`: a
- * consumer has it. `on_hold`: it has failed for good, and keeps its place.
+ * consumer has it. `on_hold`: it has failed for good, and keeps its position.
  * The others are ends: `done`: acknowledged. `delivered`: sent to a consumer that does not acknowledge. `moved`, `purged`:
  * moved or deleted by an operator. `replaced`: a newer message has its id. The rest: reasons of dead letters. The order is on disk.
  */

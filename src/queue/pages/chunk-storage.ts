@@ -482,7 +482,7 @@ export class ChunkStorage {
     return this.deferrals !== undefined && this.deferrals[slot] !== 0 && this.deferrals[slot] !== WAS_DEFERRED;
   }
 
-  /** Whether the job has failed for good, and keeps its place until an operator retries or removes it. */
+  /** Whether the job has failed for good, and keeps its position until an operator retries or removes it. */
   isOnHold(slot: number): boolean {
     return this.states[slot] === ReferenceState.delayed && this.dueMs(slot) === ON_HOLD_MS;
   }

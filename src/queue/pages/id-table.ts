@@ -1,14 +1,14 @@
 import type { Digest } from '../../lib/digest.ts';
 
-/** Stores ids at places, which are integers below 2^48. */
+/** Stores ids at positions, which are integers below 2^48. */
 export interface IdStore {
-  /** One of the three words of the id at `place`. */
-  idWordAt(place: number, word: number): number;
+  /** One of the three words of the id at `position`. */
+  idWordAt(position: number, word: number): number;
 }
 
 type Slots = Uint32Array | Float64Array;
 
-/** The place of an unknown id. */
+/** The position of an unknown id. */
 export const NOT_FOUND = -1;
 
 const FIRST_SLOTS = 8;
@@ -19,8 +19,8 @@ const LOAD_MIN = 0.35;
 const SLOTS_KEPT = 128;
 /** A slot also contains the id's last word modulo this number. Most other ids are skipped without reading the store. */
 const TAGS = 8;
-/** The number of places that slots of 32 bits can name. */
-export const SMALL_PLACES = 2 ** 32 / TAGS - 1;
+/** The number of positions that slots of 32 bits can name. */
+export const SMALL_POSITIONS = 2 ** 32 / TAGS - 1;
 const TABLES = 256;
 
 /**
@@ -30,7 +30,7 @@ const TABLES = 256;
 export class IdTable {
   readonly #store: IdStore;
   readonly #newSlots: (count: number) => Slots;
-  /** A slot contains a place plus 1 and a tag, or 0. */
+  /** A slot contains a position plus 1 and a tag, or 0. */
   readonly #tables: (Slots | undefined)[] = [];
   readonly #used: number[] = [];
   size = 0;
@@ -54,24 +54,24 @@ export class IdTable {
     const tag = id[2] % TAGS;
     for (let at = id[1] & mask; slots[at] !== 0; at = (at + 1) & mask) {
       const value = slots[at]!;
-      if (value % TAGS === tag && this.#isAt(placeIn(value), id)) return placeIn(value);
+      if (value % TAGS === tag && this.#isAt(positionIn(value), id)) return positionIn(value);
     }
     return NOT_FOUND;
   }
 
-  /** The places of all ids that begin with the same two words as this one, in no order. */
+  /** The positions of all ids that begin with the same two words as this one, in no order. */
   *alike(id: Digest): Generator<number> {
     const slots = this.#tables[id[0] >>> 24];
     if (slots === undefined) return;
     const mask = slots.length - 1;
     for (let at = id[1] & mask; slots[at] !== 0; at = (at + 1) & mask) {
-      const place = placeIn(slots[at]!);
-      if (this.#store.idWordAt(place, 1) === id[1] && this.#store.idWordAt(place, 0) === id[0]) yield place;
+      const position = positionIn(slots[at]!);
+      if (this.#store.idWordAt(position, 1) === id[1] && this.#store.idWordAt(position, 0) === id[0]) yield position;
     }
   }
 
-  /** Records the place of an id that is already in the store. Returns its previous place, or `NOT_FOUND`. */
-  set(id: Digest, place: number): number {
+  /** Records the position of an id that is already in the store. Returns its previous position, or `NOT_FOUND`. */
+  set(id: Digest, position: number): number {
     const number = id[0] >>> 24;
     let slots = this.#tables[number];
     if (slots === undefined || (this.#used[number] ?? 0) >= slots.length * LOAD_MAX)
@@ -79,23 +79,24 @@ export class IdTable {
     const mask = slots.length - 1;
     const tag = id[2] % TAGS;
     let at = id[1] & mask;
-    while (slots[at] !== 0 && !(slots[at]! % TAGS === tag && this.#isAt(placeIn(slots[at]!), id))) at = (at + 1) & mask;
+    while (slots[at] !== 0 && !(slots[at]! % TAGS === tag && this.#isAt(positionIn(slots[at]!), id)))
+      at = (at + 1) & mask;
     const before = slots[at]!;
     if (before === 0) {
       this.#used[number] = (this.#used[number] ?? 0) + 1;
       this.size++;
     }
-    slots[at] = slotOf(id, place);
-    return before === 0 ? NOT_FOUND : placeIn(before);
+    slots[at] = slotOf(id, position);
+    return before === 0 ? NOT_FOUND : positionIn(before);
   }
 
-  /** Removes the id if `place` is its recorded place. The store must still contain all recorded ids. */
-  remove(id: Digest, place: number): void {
+  /** Removes the id if `position` is its recorded position. The store must still contain all recorded ids. */
+  remove(id: Digest, position: number): void {
     const number = id[0] >>> 24;
     const slots = this.#tables[number];
     if (slots === undefined) return;
     const mask = slots.length - 1;
-    const value = slotOf(id, place);
+    const value = slotOf(id, position);
     let hole = id[1] & mask;
     while (slots[hole] !== value) {
       if (slots[hole] === 0) return;
@@ -103,7 +104,7 @@ export class IdTable {
     }
     // Moves up later ids that a search would not find across the gap.
     for (let next = (hole + 1) & mask; slots[next] !== 0; next = (next + 1) & mask) {
-      const home = this.#store.idWordAt(placeIn(slots[next]!), 1) & mask;
+      const home = this.#store.idWordAt(positionIn(slots[next]!), 1) & mask;
       if (((next - home) & mask) < ((next - hole) & mask)) continue;
       slots[hole] = slots[next]!;
       hole = next;
@@ -115,9 +116,9 @@ export class IdTable {
       this.#resize(number, slots.length / 2);
   }
 
-  /** All recorded places, in no order. */
-  *places(): Generator<number> {
-    for (const slots of this.#tables) for (const value of slots ?? []) if (value !== 0) yield placeIn(value);
+  /** All recorded positions, in no order. */
+  *positions(): Generator<number> {
+    for (const slots of this.#tables) for (const value of slots ?? []) if (value !== 0) yield positionIn(value);
   }
 
   clear(): void {
@@ -127,10 +128,12 @@ export class IdTable {
     this.memoryBytes = 0;
   }
 
-  #isAt(place: number, id: Digest): boolean {
+  #isAt(position: number, id: Digest): boolean {
     const store = this.#store;
     return (
-      store.idWordAt(place, 1) === id[1] && store.idWordAt(place, 0) === id[0] && store.idWordAt(place, 2) === id[2]
+      store.idWordAt(position, 1) === id[1] &&
+      store.idWordAt(position, 0) === id[0] &&
+      store.idWordAt(position, 2) === id[2]
     );
   }
 
@@ -140,7 +143,7 @@ export class IdTable {
     this.memoryBytes += slots.byteLength - (old?.byteLength ?? 0);
     for (const value of old ?? []) {
       if (value === 0) continue;
-      let at = this.#store.idWordAt(placeIn(value), 1) & (slots.length - 1);
+      let at = this.#store.idWordAt(positionIn(value), 1) & (slots.length - 1);
       while (slots[at] !== 0) at = (at + 1) & (slots.length - 1);
       slots[at] = value;
     }
@@ -149,5 +152,5 @@ export class IdTable {
   }
 }
 
-const slotOf = (id: Digest, place: number): number => (place + 1) * TAGS + (id[2] % TAGS);
-const placeIn = (value: number): number => Math.floor(value / TAGS) - 1;
+const slotOf = (id: Digest, position: number): number => (position + 1) * TAGS + (id[2] % TAGS);
+const positionIn = (value: number): number => Math.floor(value / TAGS) - 1;

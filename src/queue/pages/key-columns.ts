@@ -16,18 +16,18 @@ export function setKeyedId(storage: ChunkStorage, slot: number, jobId: string): 
   storage.keyedIdColumn().set(jobId === '' ? new Uint32Array(UUID_WORDS) : wordsOfUuid(jobId), slot * UUID_WORDS);
 }
 
-/** Writes the keys at the end of a chunk's page. A chunk without keys adds nothing. `placeOf` returns the number of a slot on the page. */
+/** Writes the keys at the end of a chunk's page. A chunk without keys adds nothing. `pageSlotOf` returns the number of a slot on the page. */
 export function writeKeys(
   out: ByteWriter,
   storage: ChunkStorage,
   slots: number,
-  placeOf: (slot: number) => number,
+  pageSlotOf: (slot: number) => number,
 ): void {
   if (storage.keys === undefined) return;
   for (let slot = 0; slot < slots; slot++) {
     const key = storage.states[slot] === ReferenceState.gone ? undefined : storage.idOf(slot, 'keys');
     if (key === undefined) continue;
-    out.u16(placeOf(slot));
+    out.u16(pageSlotOf(slot));
     for (const word of key) out.u32(word);
     for (let i = 0; i < UUID_WORDS; i++) out.u32(storage.keyedIds![slot * UUID_WORDS + i]!);
   }

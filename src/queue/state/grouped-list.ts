@@ -91,7 +91,7 @@ export class GroupedList extends MessageList implements IdStore {
 
   /** The groups with messages for which this number stands, ascending. */
   groupsOf(messageGroup: number): number[] {
-    const alike = Array.from(this.#heads.alike(idOf(messageGroup)), place => this.#groupAt(place));
+    const alike = Array.from(this.#heads.alike(idOf(messageGroup)), position => this.#groupAt(position));
     return alike.filter(other => other === messageGroup || narrowGroup(other) === messageGroup).sort((a, b) => a - b);
   }
 
@@ -103,14 +103,14 @@ export class GroupedList extends MessageList implements IdStore {
   /** The groups that have messages, ascending, because the order in the table may differ between replicas. Undefined: more than `max`. */
   groupsUpTo(max: number): readonly number[] | undefined {
     if (this.groupCount > max) return undefined;
-    return Array.from(this.#heads.places(), place => this.#groupAt(place)).sort((a, b) => a - b);
+    return Array.from(this.#heads.positions(), position => this.#groupAt(position)).sort((a, b) => a - b);
   }
 
   /** The groups that have messages and fulfil this condition, like `groupsUpTo`. */
   groupsThat(isMeant: (messageGroup: number) => boolean, max: number): readonly number[] | undefined {
     const found: number[] = [];
-    for (const place of this.#heads.places()) {
-      const messageGroup = this.#groupAt(place);
+    for (const position of this.#heads.positions()) {
+      const messageGroup = this.#groupAt(position);
       if (isMeant(messageGroup) && found.push(messageGroup) > max) return undefined;
     }
     return found.sort((a, b) => a - b);

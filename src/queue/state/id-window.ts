@@ -5,7 +5,7 @@ import type { IdWindowLimits } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { PageTracker } from '../pages/checkpoint-pages.ts';
 import type { IdPage } from '../pages/id-page.ts';
-import { type IdStore, IdTable, NOT_FOUND, SMALL_PLACES } from '../pages/id-table.ts';
+import { type IdStore, IdTable, NOT_FOUND, SMALL_POSITIONS } from '../pages/id-table.ts';
 
 export interface KnownIdPage {
   readonly ids: readonly KnownId[];
@@ -13,8 +13,8 @@ export interface KnownIdPage {
   readonly next: number | undefined;
 }
 
-/** The table names places modulo this number of pages, which is more than a queue may have at once (`ID_WINDOW_IDS_MAX`). */
-const RING_PAGES = Math.floor(SMALL_PLACES / IDS_PER_PAGE);
+/** The table names positions modulo this number of pages, which is more than a queue may have at once (`ID_WINDOW_IDS_MAX`). */
+const RING_PAGES = Math.floor(SMALL_POSITIONS / IDS_PER_PAGE);
 const RING_SLOTS = RING_PAGES * IDS_PER_PAGE;
 
 /**
@@ -47,24 +47,24 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     for (let number = this.#first.number; number <= this.#last.number; number++) yield this.#pageOf(number);
   }
 
-  idWordAt(place: number, word: number): number {
-    return this.#pageInRing(place).wordAt(place % IDS_PER_PAGE, word);
+  idWordAt(position: number, word: number): number {
+    return this.#pageInRing(position).wordAt(position % IDS_PER_PAGE, word);
   }
 
   knows(id: Digest, nowMs: number, limits: IdWindowLimits): boolean {
     return this.find(id, nowMs, limits) !== undefined;
   }
 
-  /** The last place of a known id. */
+  /** The last position of a known id. */
   find(
     id: Digest,
     nowMs: number,
     { ms, idsMax }: IdWindowLimits,
   ): { readonly page: Kind; readonly slot: number } | undefined {
-    const place = this.#table.find(id);
-    if (place === NOT_FOUND) return undefined;
-    const page = this.#pageInRing(place);
-    const slot = place % IDS_PER_PAGE;
+    const position = this.#table.find(id);
+    if (position === NOT_FOUND) return undefined;
+    const page = this.#pageInRing(position);
+    const slot = position % IDS_PER_PAGE;
     const isKnown = page.timeAt(slot) + ms > nowMs && page.number * IDS_PER_PAGE + slot >= this.end - idsMax;
     return isKnown && !page.isFreeAt(slot) ? { page, slot } : undefined;
   }
@@ -78,7 +78,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     page.overwrite(slot, id, page.timeAt(slot), true);
   }
 
-  /** All places of an id that is known, the last one first. */
+  /** All positions of an id that is known, the last one first. */
   *entriesOf(
     id: Digest,
     nowMs: number,
@@ -94,7 +94,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     }
   }
 
-  /** Returns the page of the id, in which it is the last one. An id that is known gets a new place. */
+  /** Returns the page of the id, in which it is the last one. An id that is known gets a new position. */
   add(tracker: PageTracker, id: Digest, nowMs: number, limits: IdWindowLimits): Kind {
     if (this.endMs(limits.ms) <= nowMs) this.clear(tracker);
     else if (this.hasOldPage(nowMs, limits)) this.dropFirstPage(tracker);
@@ -107,7 +107,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
 
   /**
    * Inserts unknown ids by the time of their arrival. Only later ids move, so a repeated handover between partitions costs little. It is for
-   * deduplication only: neither further columns of a page nor the distances for `places` move along.
+   * deduplication only: neither further columns of a page nor the distances for `positions` move along.
    */
   merge(tracker: PageTracker, ids: readonly KnownId[], nowMs: number, limits: IdWindowLimits): void {
     const sinceMs = this.knownSinceMs(nowMs, limits) ?? nowMs - limits.ms;
@@ -133,10 +133,11 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     const page = this.#pageOf(Math.floor(at / IDS_PER_PAGE));
     tracker.touch(page);
     page.overwrite(at % IDS_PER_PAGE, id, timeMs, isFree);
-    const place = at % RING_SLOTS;
-    const before = this.#table.set(id, place);
-    // The table has the last place of an id that has several.
-    if (before !== NOT_FOUND && (before - place + RING_SLOTS) % RING_SLOTS < this.end - at) this.#table.set(id, before);
+    const position = at % RING_SLOTS;
+    const before = this.#table.set(id, position);
+    // The table has the last position of an id that has several.
+    if (before !== NOT_FOUND && (before - position + RING_SLOTS) % RING_SLOTS < this.end - at)
+      this.#table.set(id, before);
   }
 
   /** When the last id is forgotten; `NEVER`: no id is known. */
@@ -144,7 +145,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     return this.#last.count === 0 ? NEVER : this.#last.lastMs + ms;
   }
 
-  /** Known ids from a place on, the oldest first. */
+  /** Known ids from a position on, the oldest first. */
   page(from: number, nowMs: number, limits: IdWindowLimits): KnownIdPage {
     const ids: KnownId[] = [];
     let seen = 0;
@@ -156,7 +157,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     return { ids, next: undefined };
   }
 
-  /** The places from `start` on, the oldest first, including those whose time is over. */
+  /** The positions from `start` on, the oldest first, including those whose time is over. */
   *from(
     start: number,
     { idsMax }: IdWindowLimits,
@@ -208,26 +209,26 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     return bytes;
   }
 
-  /** When the id at a place from `start` to `end` arrived. */
-  timeAt(place: number): number {
-    return this.#pageOf(Math.floor(place / IDS_PER_PAGE)).timeAt(place % IDS_PER_PAGE);
+  /** When the id at a position from `start` to `end` arrived. */
+  timeAt(position: number): number {
+    return this.#pageOf(Math.floor(position / IDS_PER_PAGE)).timeAt(position % IDS_PER_PAGE);
   }
 
-  /** The place of the first stored id. */
+  /** The position of the first stored id. */
   get start(): number {
     return this.#first.number * IDS_PER_PAGE;
   }
 
-  /** The place after the last id, counted from the first one that ever arrived. */
+  /** The position after the last id, counted from the first one that ever arrived. */
   get end(): number {
     return this.#last.number * IDS_PER_PAGE + this.#last.count;
   }
 
   #index(id: Digest, page: Kind, slot: number): void {
-    const place = ringSlotOf(page, slot);
-    const before = this.#table.set(id, place);
+    const position = ringSlotOf(page, slot);
+    const before = this.#table.set(id, position);
     if (before === NOT_FOUND) return;
-    this.#distances.getOrInsertComputed(page.number, () => [])[slot] = (place - before + RING_SLOTS) % RING_SLOTS;
+    this.#distances.getOrInsertComputed(page.number, () => [])[slot] = (position - before + RING_SLOTS) % RING_SLOTS;
   }
 
   /** Whether no id of the first page counts any more, and another page follows. */
@@ -257,8 +258,8 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     return this.#pages[number - this.#first.number]!;
   }
 
-  #pageInRing(place: number): Kind {
-    const at = Math.floor(place / IDS_PER_PAGE) - (this.#first.number % RING_PAGES);
+  #pageInRing(position: number): Kind {
+    const at = Math.floor(position / IDS_PER_PAGE) - (this.#first.number % RING_PAGES);
     return this.#pages[at < 0 ? at + RING_PAGES : at]!;
   }
 }

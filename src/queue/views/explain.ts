@@ -38,7 +38,7 @@ export interface IdleConsumer extends ConsumerAddress {
  * Why messages wait. `consumers`: none of them can take one, each for its own reason. `release`: no consumer has the release that they need.
  * `group`: a consumer has earlier messages of their groups. `group-pause`: these are delayed, or held back by the rate of the group.
  * `same-id`: a consumer has a message with the same id or key. `delay`: they are delayed. `on-hold`: they have failed for good, and keep
- * their places. `group-on-hold`: such a job is the first of their group.
+ * their positions. `group-on-hold`: such a job is the first of their group.
  */
 export type WaitReason =
   | QueueWait

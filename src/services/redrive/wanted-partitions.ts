@@ -1,6 +1,6 @@
 import { positionsInPartition } from '../../broker/operators/partition-positions.ts';
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
-import { placesOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
 import type { GroupId } from '../../lib/ids.ts';
 import { type PlacedRequest, placed, type RedriveRequest } from '../../service-definitions/requests/redrive-request.ts';
 
@@ -28,7 +28,7 @@ export function wantedPartitions(
   if (!isDivided && (left === undefined || previous === undefined))
     return [{ queue, isPart: false, shard: undefined, request }];
   const end = left?.end ?? 0;
-  return placesOf(queue).map((partition, i) => {
+  return locationsOf(queue).map((partition, i) => {
     const isLeft = partition === previous;
     const own = isDivided
       ? places && positionsInPartition(i, places)

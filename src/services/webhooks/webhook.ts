@@ -69,7 +69,7 @@ interface Taken {
   readonly returns: number;
   readonly own: OwnRetries | undefined;
   /** Identifies the message in each delivery, on any node. Undefined if its slot in the queue is unknown. */
-  readonly place: string | undefined;
+  readonly position: string | undefined;
 }
 
 /** A message with a valid address. */
@@ -123,14 +123,14 @@ export class Webhook {
   readonly #drained: (() => void)[] = [];
 
   constructor(
-    place: NameInVhost,
+    shovel: NameInVhost,
     definition: ShovelDefinition,
     destination: WebhookDestination,
     deps: WebhookDependencies,
   ) {
     const { source, reconnectDelayMs: pauseMs } = definition;
     const { clock, hosts, names, proxy, changed } = deps;
-    this.#shovel = place;
+    this.#shovel = shovel;
     this.#definition = definition;
     this.#destination = destination;
     this.#deps = deps;
@@ -331,9 +331,9 @@ export class Webhook {
 
   #take(source: Source, delivery: Delivery): void {
     const { consumer, deliveryCount: failures, releases: returns, ownRetries: own, offset, part } = delivery;
-    const place = offset === NO_OFFSET || part === undefined ? undefined : `${part.id}.${part.moves ?? 0}.${offset}`;
+    const position = offset === NO_OFFSET || part === undefined ? undefined : `${part.id}.${part.moves ?? 0}.${offset}`;
     const message = messageOf(delivery);
-    const taken: Taken = { source, consumer, message, failures, returns, own, place };
+    const taken: Taken = { source, consumer, message, failures, returns, own, position };
     this.#bytes += message.bodyBytes;
     if (this.#isStopping) this.#settle(taken, 'spare');
     else this.#dispatch(taken);
@@ -347,7 +347,7 @@ export class Webhook {
     const address = this.#addressFor(properties.headers, nowMs);
     if (!address.ok) {
       this.#failing.failed(
-        { message: taken.place ?? '', reason: address.error, beganMs: nowMs, isOfEndpoint: false },
+        { message: taken.position ?? '', reason: address.error, beganMs: nowMs, isOfEndpoint: false },
         nowMs,
       );
       this.#fail(taken, 'discard', address.error);
@@ -423,7 +423,7 @@ export class Webhook {
       { properties, body, bodyBytes, id },
       seconds,
     );
-    const call = this.#endpoints.begin(endpoint, job.place ?? id, nowMs);
+    const call = this.#endpoints.begin(endpoint, job.position ?? id, nowMs);
     this.#rate.add(nowMs);
     this.#calls++;
     const isSentOnce = this.#isSingleAttempt(job);
@@ -435,8 +435,8 @@ export class Webhook {
   }
 
   /** The id of a message without a `message_id`. The body is a part of it, because a standby that takes over may use a position again. */
-  #idOf({ place = `${randomId()}`, message }: Taken): string {
-    const hash = createHash('sha256').update(`${this.#deps.broker.serverInfo.clusterId} ${place} `);
+  #idOf({ position = `${randomId()}`, message }: Taken): string {
+    const hash = createHash('sha256').update(`${this.#deps.broker.serverInfo.clusterId} ${position} `);
     for (const piece of message.body) hash.update(piece);
     return `msg_${hash.digest('hex').slice(0, 32)}`;
   }

@@ -5,7 +5,7 @@ import { text as bodyOf } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { STALLED } from '../../../src/broker/operators/problem.ts';
-import { placesOf } from '../../../src/broker/records/topology-records.ts';
+import { locationsOf } from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { tasksIn } from '../../../src/service-definitions/task.ts';
@@ -172,7 +172,7 @@ it('reports long jobs that are all rejected, but no partition while another one 
   await work(scene, 'long', () => 'discard', 1, 75_000);
   await scene.publish('long', 6);
   const readyInEach = (): number[] =>
-    placesOf(scene.recordOf('parts')).flatMap(({ id, home }) =>
+    locationsOf(scene.recordOf('parts')).flatMap(({ id, home }) =>
       watched.nodes.flatMap(({ cluster }) => cluster.leaderOf(home)?.machine.queueCounts(id)?.ready ?? []),
     );
   await scene.publish('parts', 2, { customer: text('failing') });

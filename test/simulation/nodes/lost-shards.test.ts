@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { changePartitions } from '../../../src/admin/collect/queue-places.ts';
-import { placesOf, shardOf } from '../../../src/broker/records/topology-records.ts';
+import { locationsOf, shardOf } from '../../../src/broker/records/topology-records.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import type { GroupId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
@@ -385,7 +385,7 @@ it('gives a queue all its partitions if its node was cut off for a moment', asyn
   await cluster.world.run(50);
   cluster.world.schedule(500, () => cluster.healAll());
   await client.declare('parted', { arguments: table({ 'x-parts': int(3) }) });
-  expect(placesOf(client.gateway.topology.queue('/', 'parted')!)).toHaveLength(3);
+  expect(locationsOf(client.gateway.topology.queue('/', 'parted')!)).toHaveLength(3);
 });
 
 it.each(['down', 'empty'])('places nothing new in a shard whose other nodes are %s', async how => {
@@ -402,7 +402,7 @@ it.each(['down', 'empty'])('places nothing new in a shard whose other nodes are 
     const client = await cluster.client(name);
     const { topology, shards } = node!.replicas.metadata.machine;
     const working = shards.groups.filter(group => cluster.leaderOf(group) !== undefined);
-    const placed = (queue: string) => placesOf(topology.queue('/', `${queue}-${name}`)!).map(shardOf);
+    const placed = (queue: string) => locationsOf(topology.queue('/', `${queue}-${name}`)!).map(shardOf);
     const change = (count: number) =>
       changePartitions(node!.members.partitionChanges, client.gateway, topology.queue('/', `plain-${name}`)!, count);
     await client.declare(`parted-${name}`, { arguments: table({ 'x-parts': int(5) }) });

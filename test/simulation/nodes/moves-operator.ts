@@ -1,5 +1,5 @@
 import { changePartitions } from '../../../src/admin/collect/queue-places.ts';
-import { isInFormerShard, placesOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
+import { isInFormerShard, locationsOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
 import { type GroupId, METADATA_GROUP } from '../../../src/lib/ids.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
@@ -169,7 +169,7 @@ export class RestlessOperator {
 
   /** Of group 0, or of a shard of the queue. */
   #changeLeader(queue: QueueRecord): void {
-    const places = placesOf(this.#machine?.topology.queueById(queue.id) ?? queue);
+    const places = locationsOf(this.#machine?.topology.queueById(queue.id) ?? queue);
     this.#lead(pick(this.#random, [METADATA_GROUP, ...places.flatMap(place => shardOf(place) ?? [])])!);
   }
 

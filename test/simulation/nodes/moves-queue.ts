@@ -1,5 +1,5 @@
 import { SHARED_LIMIT, sharedLimitValue } from '../../../src/broker/policies/shared-limits.ts';
-import { placesOf, shardOf } from '../../../src/broker/records/topology-records.ts';
+import { locationsOf, shardOf } from '../../../src/broker/records/topology-records.ts';
 import type { ExchangeDeclaration } from '../../../src/broker/topology/declarations.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
@@ -250,7 +250,7 @@ export class RestlessQueue {
   missingLater(): string[] {
     const confirmed = [...this.#later.values()].filter(one => one.isConfirmed).length;
     const record = this.#cluster.leaderOf()?.cluster?.replicas.metadata.machine.topology.queue('/', this.name);
-    const kept = (record === undefined ? [] : placesOf(record)).reduce((sum, place) => {
+    const kept = (record === undefined ? [] : locationsOf(record)).reduce((sum, place) => {
       const group = shardOf(place)!;
       const shard = this.#cluster.leaderOf(group)?.cluster?.replicas.shard(group);
       return sum + (shard?.machine.queueCounts(place.id)?.resting ?? 0);

@@ -31,7 +31,7 @@ def carries_objects(error: BaseException) -> bool:
 
 
 def _described(error: BaseException) -> str:
-    """Takes the place of `repr`."""
+    """Replaces `repr`."""
     return f"{type(error).__name__}({text_of(error)!r})"
 
 

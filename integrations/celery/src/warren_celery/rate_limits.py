@@ -1,4 +1,4 @@
-"""A task that waits for its `rate_limit` waits in its queue. In the worker, it would take the place of another task.
+"""A task that waits for its `rate_limit` waits in its queue. In the worker, it would take the slot of another task.
 
 The worker gives each such task a turn of its own, and postpones it until then. Tasks that have turns can be purged or
 cancelled, so the worker forgets all turns when one passes unused. A new task gets no distant turn before it has waited

@@ -64,7 +64,7 @@ const idIn = (
   (header === MESSAGE_ID && messageIdOf(properties)) || message.headers()?.get(header);
 
 /**
- * The ids of a message in these headers. Undefined if it has none. `retryId`: the message id of a published retry. It takes the place of
+ * The ids of a message in these headers. Undefined if it has none. `retryId`: the message id of a published retry. It replaces
  * each deduplication id, because a retry has the headers of the failed attempt, and would be dropped as its duplicate. Without
  * it, a retry of Celery has no id in its headers: its number is none either, because that comes again after a redrive.
  */

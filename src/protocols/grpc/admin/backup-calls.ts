@@ -12,7 +12,7 @@ import {
 } from '../../../gen/warren/v1/admin_pb.ts';
 import { fromBrokerError, RefusedCall } from '../status.ts';
 import type { Ended } from './call.ts';
-import { exactPlace } from './exact-place.ts';
+import { withExactNames } from './exact-names.ts';
 
 /** A running cluster, or the data directory of a stopped node. */
 export interface BackupSource extends Pick<Management, 'topology'> {
@@ -25,7 +25,7 @@ export interface BackupSource extends Pick<Management, 'topology'> {
 export async function* readMessages(source: BackupSource, request: ReadMessagesRequest) {
   const { withoutMessages, onlyMessages } = request;
   const { stored, topology } = source;
-  const { vhost, queue, exchange } = exactPlace(topology, request);
+  const { vhost, queue, exchange } = withExactNames(topology, request);
   const record = exchange === undefined && !onlyMessages ? topology.queue(vhost, queue) : undefined;
   const set = record && (await stored.setByOperator(record, (await source.queueRows([record]))(record).counts));
   if (set?.ok === false) throw new RefusedCall(fromBrokerError(set.error));
@@ -93,9 +93,9 @@ export function storeMessages(management: Management) {
   const storer = management.stored.storer();
   const stateStorer = management.stored.jobStateStorer();
   return async (request: StoreMessagesRequest): Promise<Ended> => {
-    const { vhost, queue, exchange } = exactPlace(management.topology, request);
+    const { vhost, queue, exchange } = withExactNames(management.topology, request);
     const { messages, knownIds, jobStates, setByOperator: set } = request;
-    const deadLetters = request.deadLetters && exactPlace(management.topology, { ...request.deadLetters, vhost });
+    const deadLetters = request.deadLetters && withExactNames(management.topology, { ...request.deadLetters, vhost });
     const hasJobStates = jobStates !== undefined;
     if (hasJobStates) {
       const states = await stateStorer.store(vhost, queue, jobStates);

@@ -24,7 +24,7 @@ export interface StatusSource {
 export interface StatusDependencies {
   readonly login: CallerLogin;
   readonly status: StatusSource;
-  /** Undefined while the node has no place in the cluster. */
+  /** Undefined while the node has no session in the cluster. */
   readonly management: () => Management | undefined;
 }
 

@@ -178,9 +178,9 @@ const CHANGES = {
   ),
   shovel: change(
     fields({ vhost, name, change: oneOf('pause', 'resume', 'delete'), shown }),
-    async ({ shovels, removals }, { change, shown, ...place }) => {
-      const checked = await removals.checkContainer({ vhost: place.vhost, shovel: place.name }, shown);
-      return checked.ok ? shovels[change](place, ADMINISTRATOR) : checked;
+    async ({ shovels, removals }, { change, shown, ...key }) => {
+      const checked = await removals.checkContainer({ vhost: key.vhost, shovel: key.name }, shown);
+      return checked.ok ? shovels[change](key, ADMINISTRATOR) : checked;
     },
   ),
   'close-connection': change(

@@ -5,7 +5,7 @@ import { PARTITIONS_MAX } from '../../../broker/arguments/own-queue-arguments.ts
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import { deleteAsShown, purgeAsShown } from '../../../broker/operators/shown-queues.ts';
 import type { QueueOrder } from '../../../broker/port/broker.ts';
-import { placesOf, type QueueRecord } from '../../../broker/records/topology-records.ts';
+import { locationsOf, type QueueRecord } from '../../../broker/records/topology-records.ts';
 import { order } from '../../../broker/session/declaring/queue-orders.ts';
 import type { ConsumerRow } from '../../../broker/session/listing/client-listing.ts';
 import { queueKind } from '../../../broker/session/listing/traffic.ts';
@@ -128,7 +128,7 @@ async function headTimestamp({ management }: Call, { vhost, name }: QueueRecord,
 function replicasOf({ nodes, shards }: ClusterState, { record: queue, leader }: QueueRow) {
   if (queue.home.kind !== 'shard') return {};
   // Earlier messages may still be in another shard.
-  const own: number[] = placesOf(queue).flatMap(partition =>
+  const own: number[] = locationsOf(queue).flatMap(partition =>
     partition.home.kind === 'shard' ? partition.home.group : [],
   );
   const replicas = [...new Set(shards.flatMap(shard => (own.includes(shard.id) ? shard.replicas : [])))];

@@ -23,11 +23,11 @@ interface Shape {
 
 const NAME_BYTES_MAX = 100;
 
-function unknown(kind: string, place: string, name: string, known: readonly string[], advice?: string) {
+function unknown(kind: string, prefix: string, name: string, known: readonly string[], advice?: string) {
   const near = nearestName(name, known);
   const all = known.length === 0 ? 'the request takes none' : `the ${kind}s are ${known.join(', ')}`;
   const hint = advice ?? (near === undefined ? all : `did you mean '${near}'?`);
-  return badRequest(`unknown ${kind} '${place}${shortened(name, NAME_BYTES_MAX)}'; ${hint}`);
+  return badRequest(`unknown ${kind} '${prefix}${shortened(name, NAME_BYTES_MAX)}'; ${hint}`);
 }
 
 /** Throws a `Refusal` for a query parameter that is unknown or cannot take effect. */
@@ -47,15 +47,15 @@ export function checkFields(
   check: Omit<BodyCheck<unknown>, 'read'> | undefined,
   path: Call['path'] = {},
 ): void {
-  const visit = (value: unknown, { properties, additionalProperties, items }: Shape, place: string): void => {
+  const visit = (value: unknown, { properties, additionalProperties, items }: Shape, prefix: string): void => {
     if (Array.isArray(value) && items !== undefined)
-      for (const [i, item] of value.entries()) visit(item, items, `${place}${i}.`);
+      for (const [i, item] of value.entries()) visit(item, items, `${prefix}${i}.`);
     if (!isObject(value) || (properties ?? additionalProperties) === undefined) return;
     for (const [name, field] of Object.entries(value)) {
       const shape = properties && Object.hasOwn(properties, name) ? properties[name] : additionalProperties;
-      if (shape !== undefined) visit(field, shape, `${place}${name}.`);
-      else if (place !== '' || path[name] !== field)
-        throw unknown('field', place, name, Object.keys(properties!), check?.adviceOn?.(name));
+      if (shape !== undefined) visit(field, shape, `${prefix}${name}.`);
+      else if (prefix !== '' || path[name] !== field)
+        throw unknown('field', prefix, name, Object.keys(properties!), check?.adviceOn?.(name));
     }
   };
   visit(body, (check?.schema ?? { properties: {} }) as Shape, '');
@@ -68,13 +68,13 @@ const NEVER_EMPTY: ReadonlySet<string> = new Set(['text', 'offsets', 'states']);
  * Throws a `Refusal` for a field of a bulk operation that has no value. That is what a script sends if its variable is unset, and without
  * the field the operation would take more. Only the cursor of a dry run may be `null`.
  */
-export function checkBulkFields(body: unknown, place = ''): void {
+export function checkBulkFields(body: unknown, prefix = ''): void {
   if (!isObject(body)) return;
   for (const [name, value] of Object.entries(body)) {
     const isEmpty = NEVER_EMPTY.has(name) && (value === '' || (Array.isArray(value) && value.length === 0));
     if (isEmpty || (value === null && name !== 'after'))
       throw badRequest(
-        `the field '${place}${name}' is ${isEmpty ? 'empty' : 'null'}; give it a value, or leave it out`,
+        `the field '${prefix}${name}' is ${isEmpty ? 'empty' : 'null'}; give it a value, or leave it out`,
       );
     if (name === 'also' && Array.isArray(value))
       for (const [i, one] of value.entries()) checkBulkFields(one, `also.${i}.`);

@@ -58,7 +58,7 @@ export function replaceWaiting(state: ShardState, queue: QueueState): number {
   return position;
 }
 
-/** Puts the arriving message in the place of the one at `position`, as a ready message. */
+/** Replaces the message at `position` with the arriving one, which is ready. */
 function replace(state: ShardState, queue: QueueState, position: number, successor: FailedAttempt | undefined): void {
   reached('shard.waiting-message-replaced');
   const { messages } = queue;

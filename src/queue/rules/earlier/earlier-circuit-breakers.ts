@@ -212,7 +212,7 @@ export function probeDelivered(
 }
 
 /**
- * Called in logs of version 71 when the consumer has got a probe. All others come before its next one. A busy consumer keeps its place,
+ * Called in logs of version 71 when the consumer has got a probe. All others come before its next one. A busy consumer keeps its position,
  * and one that connects again joins at the end.
  */
 function moveToBackForProbes(queue: QueueState, consumer: QueueConsumer): void {

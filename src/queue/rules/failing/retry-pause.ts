@@ -32,7 +32,7 @@ function isPaused({ type }: Retries, how: Settlement): boolean {
   }
 }
 
-/** The queue's delays with those of the job in their place. They apply even if the queue delays no failures, and are constant by default. */
+/** The queue's delays, overridden by those of the job. They apply even if the queue delays no failures, and are constant by default. */
 function delaysOf(queue: Retries | undefined, own: OwnRetries | undefined): Retries | undefined {
   if (own === undefined || (own.retryAfterMs ?? own.retryMultiplier) === undefined) return queue;
   const minMs = own.retryAfterMs ?? queue?.minMs ?? 0;

@@ -19,7 +19,7 @@ import { reserve, stampReadySince, turnMs, waitBehindGroup } from '../waiting/wa
 import type { Fate } from './fate.ts';
 
 /**
- * Returns the message to its place, or delays it first. It carries `redelivered` from now on if a client may have seen it.
+ * Returns the message to its position, or delays it first. It carries `redelivered` from now on if a client may have seen it.
  *
  * A job on hold is delayed until `ON_HOLD_MS`. So it holds up its group and its barrier as a job does that waits for a retry, keeps its id
  * and its key, counts towards the length limit, and is no probe. Only `retryNow` makes it due.

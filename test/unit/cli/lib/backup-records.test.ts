@@ -7,7 +7,7 @@ import { checkReplaceable, type Source, saveAll } from '../../../../src/cli/lib/
 
 const EMPTY: Source = {
   origin: { clusterId: 'lost', isOfDirectory: false },
-  places: async () => [],
+  locations: async () => [],
   definitions: () => [{ json: Buffer.from('{}') }],
   async *read() {},
   async *deadLettersAndJobStates() {},

@@ -4,12 +4,12 @@ import { digestOf } from '../../../../src/lib/digest.ts';
 import { ID_WINDOW_IDS_MAX, IDS_PER_PAGE } from '../../../../src/queue/commands/limits.ts';
 import { PageTracker } from '../../../../src/queue/pages/checkpoint-pages.ts';
 import { IdPage } from '../../../../src/queue/pages/id-page.ts';
-import { SMALL_PLACES } from '../../../../src/queue/pages/id-table.ts';
+import { SMALL_POSITIONS } from '../../../../src/queue/pages/id-table.ts';
 import { IdWindow } from '../../../../src/queue/state/id-window.ts';
 import { QUEUE } from '../../../harness/queue/shard-driver.ts';
 
 const newPage = (number: number): IdPage => new IdPage(QUEUE, number);
-const RING_PAGES = Math.floor(SMALL_PLACES / IDS_PER_PAGE);
+const RING_PAGES = Math.floor(SMALL_POSITIONS / IDS_PER_PAGE);
 
 function restored(window: IdWindow): IdWindow {
   const pages = Array.from(window.pages(), page => {

@@ -2,23 +2,24 @@ import { invalid } from '../../../broker/port/broker-error.ts';
 import type { TopologyView } from '../../../broker/topology/topology.ts';
 import { fromBrokerError, RefusedCall } from '../status.ts';
 
-interface Place {
+interface MessageLocation {
   readonly vhost: string;
   readonly queue: string;
   readonly exchange?: string | undefined;
 }
 
 /**
- * Returns the place with the names that the cluster has. AMQP allows names that are not UTF-8, but a string of protobuf has U+FFFD for
+ * Returns the location with the names that the cluster has. AMQP allows names that are not UTF-8, but a string of protobuf has U+FFFD for
  * each such byte, so a backup would not find the queue.
  */
-export function exactPlace<Given extends Place>(topology: TopologyView, place: Given): Given {
-  const vhost = exactName(place.vhost, () => topology.vhosts());
+export function withExactNames<Given extends MessageLocation>(topology: TopologyView, location: Given): Given {
+  const vhost = exactName(location.vhost, () => topology.vhosts());
   return {
-    ...place,
+    ...location,
     vhost,
-    queue: exactName(place.queue, () => topology.shownQueues(vhost).map(({ name }) => name)),
-    exchange: place.exchange && exactName(place.exchange, () => topology.exchanges(vhost).map(({ name }) => name)),
+    queue: exactName(location.queue, () => topology.shownQueues(vhost).map(({ name }) => name)),
+    exchange:
+      location.exchange && exactName(location.exchange, () => topology.exchanges(vhost).map(({ name }) => name)),
   };
 }
 
