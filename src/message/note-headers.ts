@@ -20,7 +20,7 @@ export interface NoteBlocks {
 }
 
 /** The header of a delivery that is a probe of a circuit breaker. Its failure does not count. */
-export const PROBE_MARK = 'x-probe';
+export const PROBE_HEADER = 'x-probe';
 
 /** Returns the text of an encoded note that holds progress or a stack trace. */
 export const textOfNote = (block: Uint8Array): string => utf8Decode(decodeMessageBlock(block).body);
@@ -60,8 +60,8 @@ export function withProgressOfJob(properties: BasicProperties): BasicProperties 
   return { ...properties, headers };
 }
 
-export const withProbeMark = (block: Uint8Array): Uint8Array =>
-  withHeaders(block, new Map([[PROBE_MARK, { type: 'boolean', value: true }]]));
+export const withProbeHeader = (block: Uint8Array): Uint8Array =>
+  withHeaders(block, new Map([[PROBE_HEADER, { type: 'boolean', value: true }]]));
 
 /** The message block with further headers, or unchanged if that makes them too large. */
 const withHeaders = (block: Uint8Array, added: FieldTable): Uint8Array =>

@@ -6,7 +6,7 @@ import {
   positionInQueue,
   positionsInPartition,
 } from '../../broker/operators/partition-positions.ts';
-import { markOfPartitions } from '../../broker/operators/queue-mark.ts';
+import { summaryOfPartitions } from '../../broker/operators/queue-summary.ts';
 import type { FoundPage, QueuedPage, QueuePosition } from '../../broker/operators/queued-message.ts';
 
 /** Asks the leader of one partition. */
@@ -38,7 +38,7 @@ export const RESPONSES_OF_PARTITIONS: CombinedResponses = {
   'long-groups': longGroups,
   'queue-mark': async (count, request, ask) => {
     const marks = await askAll(count, partition => ask(partition, request));
-    return marks && markOfPartitions(marks);
+    return marks && summaryOfPartitions(marks);
   },
   'last-publish': async (count, request, ask) => {
     const responses = await askAll(count, partition => ask(partition, request));
@@ -58,7 +58,7 @@ export const RESPONSES_OF_MOVED: CombinedResponses = {
   'long-groups': longGroups,
   'queue-mark': async (count, request, ask) => {
     const marks = await askAll(count, partition => ask(partition, request));
-    return marks && { ...markOfPartitions(marks.toReversed()), parts: undefined, left: marks[0]!.left };
+    return marks && { ...summaryOfPartitions(marks.toReversed()), parts: undefined, left: marks[0]!.left };
   },
 };
 

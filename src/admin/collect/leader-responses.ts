@@ -4,9 +4,9 @@ import {
   type MessageChanges,
   type MessageState,
   NOT_ENDED,
-  resultMark,
+  resultFingerprint,
 } from '../../broker/operators/message-status.ts';
-import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import type { QueueSummary } from '../../broker/operators/queue-summary.ts';
 import type { QueuePosition } from '../../broker/operators/queued-message.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { problemText } from '../../cluster/dead-letter-problem.ts';
@@ -42,8 +42,10 @@ export function leaderResponses(node: ClusterNode, deps: MessageGroupCounterDepe
     'failure-groups': (leader, request) => pageHere(leader, request, here => messages.failures(leader, here)),
     'long-groups': (leader, request) => messageGroups.longest(leader, request),
     'queue-mark': ({ machine, timeMs }, request) => {
-      const mark = queueMark(machine, request);
-      return mark && request.countsDone ? { ...mark, done: machine.browser.doneJobs(request.queue, timeMs) } : mark;
+      const summary = queueSummary(machine, request);
+      return summary && request.countsDone
+        ? { ...summary, done: machine.browser.doneJobs(request.queue, timeMs) }
+        : summary;
     },
     'part-states': ({ machine }, request) => machine.browser.partStates(request.queue, request),
     'message-result': resultAt,
@@ -100,7 +102,7 @@ export function backupResponses<Shard extends ShardData>(messages: MessageReader
     'stored-offsets': ({ machine }: Shard, { queue }: Received<'stored-offsets'>) => ({
       offsets: machine.browser.storedOffsets(queue),
     }),
-    'queue-mark': ({ machine }: Shard, request: Received<'queue-mark'>) => queueMark(machine, request),
+    'queue-mark': ({ machine }: Shard, request: Received<'queue-mark'>) => queueSummary(machine, request),
     letters: deadLetterPage,
   };
 }
@@ -128,7 +130,10 @@ async function pageHere<
   return read(begins ? { ...request, from: undefined } : request);
 }
 
-function queueMark(machine: ShardMachine, { queue, after, isPart }: Received<'queue-mark'>): QueueMark | undefined {
+function queueSummary(
+  machine: ShardMachine,
+  { queue, after, isPart }: Received<'queue-mark'>,
+): QueueSummary | undefined {
   // A fence returns the messages of a node in steps if there are many.
   if (after && (machine.lastSequenceOf(after.node, after.incarnation) !== undefined || machine.continuationWanted)) {
     return undefined;
@@ -180,12 +185,16 @@ export async function changedMessages(
     const { applied, browser } = leader.machine;
     const changed: MessageChanges['changed'][number][] = [];
     for (const [i, message] of applied === seen ? [] : messages.entries()) {
-      const { queue, id, isResult, mark } = message;
-      if (mark === NOT_ENDED && browser.holdsJob(queue, id)) continue;
+      const { queue, id, isResult, mark: fingerprint } = message;
+      if (fingerprint === NOT_ENDED && browser.holdsJob(queue, id)) continue;
       const current = isResult
-        ? resultMark(leader.machine.resultOf(queue, id)?.position)
+        ? resultFingerprint(leader.machine.resultOf(queue, id)?.position)
         : browser.statusMark(queue, id);
-      if (mark === NOT_ENDED ? !hasEnded({ state: current.split(',', 1)[0] as MessageState }) : current === mark)
+      if (
+        fingerprint === NOT_ENDED
+          ? !hasEnded({ state: current.split(',', 1)[0] as MessageState })
+          : current === fingerprint
+      )
         continue;
       const end = endOf?.(message);
       changed.push(end === undefined ? [i, current] : [i, current, end]);

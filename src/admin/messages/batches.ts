@@ -78,8 +78,8 @@ export async function cancelBatches(
     const { queue, id } = batch;
     const cancel = async (jobId: string, how: Cancel) =>
       (await messageStatus(deps.gateway, queue, jobId, how)) !== undefined;
-    // The final job would run when its parts are gone. Its mark also stops it if the parent is about to publish it.
-    const revocation = { number, isRevoked: true, isSpared: false, freesIdIn: () => false, marksIn: () => true };
+    // The final job would run when its parts are gone. The record of its cancellation also stops it if the parent is about to publish it.
+    const revocation = { number, isRevoked: true, isSpared: false, freesIdIn: () => false, isRecordedIn: () => true };
     if (!(await cancel(id, revocation))) return noResponse(queue.name);
     for await (const page of partsOf(deps, batch)) {
       if (!page.ok) return page;

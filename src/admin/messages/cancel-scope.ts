@@ -8,8 +8,8 @@ import { jobStates } from './followed-retries.ts';
 import { type MessageStates, QUEUES_MAX, type StatesGateway, tooManyQueues } from './message-states.ts';
 import type { AskingDependencies } from './query-leader.ts';
 
-/** A revocation marks all queues if there are at most this many. Beyond it, most of them belong to other applications. */
-const ALL_MARKED_MAX = 20;
+/** A revocation is recorded in all queues if there are at most this many. Beyond it, most of them belong to other applications. */
+const ALL_RECORDED_MAX = 20;
 
 export interface Revocation {
   /** The names of the queues in which the job is likely to arrive later. */
@@ -18,7 +18,7 @@ export interface Revocation {
 }
 
 /**
- * Leaves out the dead-letter queues, in which a mark would cancel the job's dead letter. The target of a queue that only delays messages
+ * Leaves out the dead-letter queues, in which a record of the cancellation would cancel the job's dead letter. The target of a queue that only delays messages
  * is none.
  */
 export function withoutDeadLetterQueues(
@@ -37,17 +37,17 @@ export function withoutDeadLetterQueues(
   return queues.filter(({ id }) => !ids.has(id));
 }
 
-/** Cancels a job, and chooses the queues that get its mark. They are `asked` in the answer. */
+/** Cancels a job, and chooses the queues that record the cancellation. They are `asked` in the answer. */
 export async function cancelIn(
   deps: AskingDependencies & { readonly gateway: StatesGateway },
   queues: readonly QueueRecord[],
   id: string,
-  mark: Pick<Exclude<Cancel, boolean>, 'number' | 'freesIdIn' | 'isSpared'>,
+  cancellation: Pick<Exclude<Cancel, boolean>, 'number' | 'freesIdIn' | 'isSpared'>,
   revocation: Revocation | undefined,
 ): Promise<Result<MessageStates>> {
-  const cancel = (marksIn: (queue: QueueRecord) => boolean) =>
-    jobStates(deps, queues, id, { ...mark, isRevoked: revocation !== undefined, marksIn });
-  if (revocation !== undefined && queues.length > ALL_MARKED_MAX) {
+  const cancel = (isRecordedIn: (queue: QueueRecord) => boolean) =>
+    jobStates(deps, queues, id, { ...cancellation, isRevoked: revocation !== undefined, isRecordedIn });
+  if (revocation !== undefined && queues.length > ALL_RECORDED_MAX) {
     const names = new Set(revocation.expectedIn);
     const states = await cancel(({ name }) => names.has(name));
     if (!states.ok) return states;

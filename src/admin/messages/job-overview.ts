@@ -3,7 +3,7 @@
 import type { SessionAccess } from '../../broker/access/session-access.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { JOB_ID } from '../../broker/operators/message-search.ts';
-import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import type { QueueSummary } from '../../broker/operators/queue-summary.ts';
 import { isOnHold } from '../../broker/operators/queued-jobs.ts';
 import { type QueuedMessageRow, queuedStateOf } from '../../broker/operators/queued-message.ts';
 import type { Result } from '../../broker/port/broker.ts';
@@ -97,12 +97,17 @@ export class JobOverview {
 
   /** Returns the number of jobs in each state, without reading messages. A job on its way to the dead-letter queue is not counted. */
   async counts(queue: QueueRecord): Promise<Result<JobCounts>> {
-    const markOf = (one: QueueRecord) => queryLeader(this.#deps, 'queue-mark', one, { countsDone: one === queue });
+    const summaryOf = (one: QueueRecord) => queryLeader(this.#deps, 'queue-mark', one, { countsDone: one === queue });
     const letters = this.#queueOf('failed', queue);
-    const [own, dead] = await Promise.all([markOf(queue), letters && markOf(letters)]);
+    const [own, dead] = await Promise.all([summaryOf(queue), letters && summaryOf(letters)]);
     if (!own.ok) return own;
     if (dead?.ok === false) return dead;
-    const countsIn = ({ ready, unacked, delayed, onHold }: QueueMark) => ({ ready, unacked, resting: delayed, onHold });
+    const countsIn = ({ ready, unacked, delayed, onHold }: QueueSummary) => ({
+      ready,
+      unacked,
+      resting: delayed,
+      onHold,
+    });
     const jobs = countJobs(countsIn(own.value), dead ? lengthOf(countsIn(dead.value)) : 0);
     const { waiting, delayed, running } = jobs;
     const { done, isPaused: paused } = own.value;

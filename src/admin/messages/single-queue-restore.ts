@@ -148,9 +148,9 @@ export class SingleQueueRestore {
     const { allStates, backedUpAtMs } = this.#single;
     const { track, stream } = this.#deps.gateway.settings.of(this.#queue);
     if (allStates || !backedUpAtMs || track !== undefined || stream !== undefined) return undefined;
-    const mark = await queryLeader(this.#deps, 'queue-mark', this.#queue, {}, TRIES_MAX);
-    if (!mark.ok) return mark;
-    const messages = mark.value.ready + mark.value.delayed + mark.value.unacked;
+    const summary = await queryLeader(this.#deps, 'queue-mark', this.#queue, {}, TRIES_MAX);
+    if (!summary.ok) return summary;
+    const messages = summary.value.ready + summary.value.delayed + summary.value.unacked;
     return messages === 0 ? undefined : invalid(untrackedText(this.#queue.name, messages));
   }
 

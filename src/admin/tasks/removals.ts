@@ -47,9 +47,9 @@ export class Removals {
     // The entries are read before the counts, so each message that they cover is counted.
     const entries: Record<string, number> = {};
     for (const [key, location] of new Map(queues.flatMap(locationsOf).map(location => [homeKey(location), location]))) {
-      const mark = await queryLeader(this.#deps, 'queue-mark', { ...location, isPart: true }, {});
-      if (!mark.ok) return mark;
-      entries[key] = mark.value.entry;
+      const summary = await queryLeader(this.#deps, 'queue-mark', { ...location, isPart: true }, {});
+      if (!summary.ok) return summary;
+      entries[key] = summary.value.entry;
     }
     const counted = await this.#count(queues);
     if (!counted.ok) return counted;
@@ -67,8 +67,8 @@ export class Removals {
     const parsed = shown === undefined ? undefined : parseShown(shown);
     const bound = parsed?.ok ? boundOf(parsed.value, queue) : parsed;
     if (bound?.ok === false) return bound;
-    const mark = () => queryLeader(this.#deps, 'queue-mark', queue, {});
-    return succeeded({ name: queue.name, bound: bound?.value, version: this.#deps.gateway.version, mark });
+    const summarize = () => queryLeader(this.#deps, 'queue-mark', queue, {});
+    return succeeded({ name: queue.name, bound: bound?.value, version: this.#deps.gateway.version, summarize });
   }
 
   /** Counts the messages of the queues, their waiting dead letters, and the messages that exchanges delay. */
@@ -83,9 +83,9 @@ export class Removals {
     for (const record of exchanges) {
       if (!topology.exchange(vhost, record.name)?.delays) continue;
       for (const shard of queries.shards()) {
-        const mark = await queryLeader(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
-        if (!mark.ok) return mark;
-        messages += mark.value.ready + mark.value.delayed + (mark.value.deadLetters ?? 0);
+        const summary = await queryLeader(this.#deps, 'queue-mark', { ...delayQueue(record, shard), isPart: true }, {});
+        if (!summary.ok) return summary;
+        messages += summary.value.ready + summary.value.delayed + (summary.value.deadLetters ?? 0);
       }
     }
     const others = await this.#outsideOfQueues(container);

@@ -20,7 +20,7 @@ import type {
   ResultPage,
   ResultRest,
 } from './message-status.ts';
-import type { LastPublish, QueueMark } from './queue-mark.ts';
+import type { LastPublish, QueueSummary } from './queue-summary.ts';
 import type { FoundPage, PageRequest, QueuedPage, QueuePosition, SearchRequest } from './queued-message.ts';
 import type { StreamPage, StreamPageRequest } from './stream-search.ts';
 import type { DeadLetterPageRequest, WaitingDeadLetterPage } from './waiting-dead-letter.ts';
@@ -102,7 +102,9 @@ export const LEADER_QUERIES = {
   /** Messages whose state has changed. The answer comes after the first change, or after `waitMs`. */
   'changed-messages': query<ChangesRequest, MessageChanges>('nothing'),
   /** With `after`, there is no answer until the queue has all messages back that this start of a node had. */
-  'queue-mark': query<{ readonly after?: NodeStart | undefined; readonly countsDone?: boolean }, QueueMark>('nothing'),
+  'queue-mark': query<{ readonly after?: NodeStart | undefined; readonly countsDone?: boolean }, QueueSummary>(
+    'nothing',
+  ),
   /**
    * The last message of a publisher, which is the first half of its id. With `after`, there is no answer until no more messages can arrive
    * from this start of a node.

@@ -12,7 +12,7 @@ import { VERSIONS } from '../../lib/versions.ts';
 import type { BrokerSession, PurgeBound, Result } from '../port/broker.ts';
 import { invalid, moreThanShown } from '../port/broker-error.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
-import type { QueueMark } from './queue-mark.ts';
+import type { QueueSummary } from './queue-summary.ts';
 
 export interface ShownQueues {
   /** The last log entry of each home, by `homeKey`. */
@@ -54,30 +54,30 @@ export interface QueueToClear {
   /** Undefined: all messages are meant. */
   readonly bound: PurgeBound | undefined;
   readonly version: number;
-  readonly mark: () => Promise<Result<QueueMark>>;
+  readonly summarize: () => Promise<Result<QueueSummary>>;
 }
 
 export const grown = (name: string, messages: number, { messagesMax }: Pick<PurgeBound, 'messagesMax'>) =>
   failed(moreThanShown(`queue '${name}' now has ${messages} to delete instead of ${messagesMax}`));
 
 /** Until the upgrade of the cluster is finished, a shard can only purge all messages, so a queue that has grown is refused. */
-export async function purgeAsShown({ session, name, bound, version, mark }: QueueToClear): Cleared {
+export async function purgeAsShown({ session, name, bound, version, summarize }: QueueToClear): Cleared {
   if (bound === undefined || version >= VERSIONS.v2_0_0) return session.purgeQueue(name, bound);
-  const marked = await mark();
-  if (!marked.ok) return marked;
-  const messages = marked.value.ready + marked.value.delayed;
+  const summary = await summarize();
+  if (!summary.ok) return summary;
+  const messages = summary.value.ready + summary.value.delayed;
   return messages > bound.messagesMax ? grown(name, messages, bound) : session.purgeQueue(name);
 }
 
 /** The shard that deletes the queue checks the bound in the same step, but it knows only its own partition. So the sum is checked first. */
 export async function deleteAsShown(
-  { session, name, bound, mark }: QueueToClear,
+  { session, name, bound, summarize }: QueueToClear,
   conditions = { ifUnused: false, ifEmpty: false },
 ): Cleared {
   if (bound !== undefined) {
-    const marked = await mark();
-    if (!marked.ok) return marked;
-    const messages = marked.value.ready + marked.value.delayed + marked.value.unacked;
+    const summary = await summarize();
+    if (!summary.ok) return summary;
+    const messages = summary.value.ready + summary.value.delayed + summary.value.unacked;
     if (messages > bound.messagesMax) return grown(name, messages, bound);
   }
   return session.deleteQueue({ name, ...conditions, messagesMax: bound?.messagesMax });

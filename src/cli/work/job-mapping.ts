@@ -8,7 +8,7 @@ import type { FailureRules } from '../../gen/warren/v1/broker_pb.ts';
 import { newMessage } from '../../grpc-wire/message-wire.ts';
 import { oversizeText } from '../../message/dropped-result.ts';
 import { keyOf } from '../../message/job-key.ts';
-import { PROBE_MARK } from '../../message/note-headers.ts';
+import { PROBE_HEADER } from '../../message/note-headers.ts';
 import { hasUsedOwnAttempts, readOwnRetries } from '../../message/own-retries.ts';
 import { shortened } from '../../message/text.ts';
 import { callId } from '../../service-definitions/shovel/webhook-signature.ts';
@@ -67,7 +67,7 @@ export function withOwnDefaults(job: Message, settled: Settled, { rules, maxAtte
   if (!settled.safeDefaults) return settled;
   const { headers, failures } = job;
   const own = readOwnRetries(name => headers[name]);
-  const isFinal = settled.how === 'reject' || (hasUsedOwnAttempts(own, failures + 1) && headers[PROBE_MARK] !== true);
+  const isFinal = settled.how === 'reject' || (hasUsedOwnAttempts(own, failures + 1) && headers[PROBE_HEADER] !== true);
   const isAtLimit = failures + 1 >= maxAttempts;
   if (!rules?.hasDeadLetterExchange && (isFinal || isAtLimit)) {
     // The attempts of a job with its own limit are counted, so that it does not run more often.

@@ -6,7 +6,7 @@ import { PROGRESS } from '../job-state/progress.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import type { AsJson, AsSaved } from '../values/arriving-types.ts';
 import { type Checks, checked, flag } from '../values/checks.ts';
-import { invalid, markClass, messageOf } from '../values/errors.ts';
+import { brandClass, invalid, messageOf } from '../values/errors.ts';
 import type { Value } from '../values/fields.ts';
 import { PermanentError } from '../values/permanent-error.ts';
 import { type FinalJob, type Parent, partResults, publishBatch } from './batch.ts';
@@ -109,7 +109,7 @@ export class RetryError extends Error {
     this.pausesQueue = pausesQueue;
   }
 }
-markClass(RetryError, 'RetryError');
+brandClass(RetryError, 'RetryError');
 
 /** All such jobs would have one idempotency key, such as `undefined/charge`, and a bank would execute only the first. */
 const stepWithoutId = (): PermanentError =>

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { DELAY_MAX_MS } from '../../message/delay-header.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import { ID_HEADER, RUN_HEADER } from '../../message/job-key.ts';
-import { PROBE_MARK } from '../../message/note-headers.ts';
+import { PROBE_HEADER } from '../../message/note-headers.ts';
 import type { MessageState } from '../job-state/message-state.ts';
 import { type Link, pathOf } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
@@ -454,7 +454,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     const { 'x-max-priority': maxPriority, 'x-queue-type': type } = this.#arguments;
     const headers = { ...given };
     // A handler may pass on its own headers. With the mark of a probe, the new job would never reach its last attempt.
-    if (headers[PROBE_MARK] === true) delete headers[PROBE_MARK];
+    if (headers[PROBE_HEADER] === true) delete headers[PROBE_HEADER];
     addRetryHeaders(headers, options);
     if (attempts !== undefined) this.#checkAttempts(attempts);
     // Until an upgrade from 1.1.0 is finished, the key stays the job's id, and only this header differs.

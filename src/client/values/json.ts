@@ -4,7 +4,7 @@
  * JSON has one kind of number, so its spelling tells a `bigint` from a `number`, in ways that mean nothing to other readers:
  *
  * - An integer that is not safe is a `bigint`. A `number` of that size is written with an exponent.
- * - A safe integer is a `bigint` if the white space `BIGINT_MARK` follows it.
+ * - A safe integer is a `bigint` if the white space `BIGINT_SUFFIX` follows it.
  */
 import { types } from 'node:util';
 import { parseLongJson } from '../../lib/exact-json.ts';
@@ -13,8 +13,8 @@ import { described } from './checks.ts';
 import { invalid, messageOf, WarrenError } from './errors.ts';
 
 /** A string in JSON cannot contain a tab that is not escaped. */
-const BIGINT_MARK = '\t ';
-const MARKED = new RegExp(`(?<=^|[:,[])(-?\\d+)${BIGINT_MARK}(?=[,\\]}]|$)`, 'g');
+const BIGINT_SUFFIX = '\t ';
+const SUFFIXED = new RegExp(`(?<=^|[:,[])(-?\\d+)${BIGINT_SUFFIX}(?=[,\\]}]|$)`, 'g');
 /** Revivers and replacers see no white space, so they use a string that begins with `\/`, which `JSON.stringify` never writes. */
 const STAND_IN = /"\\\/(-?\d+)"/g;
 const standIn = (digits: string | bigint): string => `"\\/${digits}"`;
@@ -68,7 +68,7 @@ function checkedJson(name: string, value: unknown): string | undefined {
     if (typeof part === 'object') paths.set(part, pathOf(this, key));
     return part;
   }) as string | undefined;
-  return json?.replace(STAND_IN, `$1${BIGINT_MARK}`);
+  return json?.replace(STAND_IN, `$1${BIGINT_SUFFIX}`);
 }
 
 /** Returns the JSON of a value, or throws an error with the name of the value, and the path of the part that JSON would destroy. */
@@ -85,8 +85,8 @@ export function jsonOf(name: string, value: unknown): string {
 
 /** Parses the JSON of any publisher, with all digits of its integers. */
 export function parseJson(text: string): unknown {
-  if (!text.includes(BIGINT_MARK)) return parseLongJson(text);
-  const visible = text.replace(MARKED, (_, digits: string) => standIn(digits));
+  if (!text.includes(BIGINT_SUFFIX)) return parseLongJson(text);
+  const visible = text.replace(SUFFIXED, (_, digits: string) => standIn(digits));
   if (visible === text) return parseLongJson(text);
   return JSON.parse(visible, (_, value: unknown, { source = '' }: { source?: string } = {}) => {
     if (source.startsWith('"\\/')) return /^\/-?\d+$/.test(value as string) ? BigInt(source.slice(3, -1)) : value;

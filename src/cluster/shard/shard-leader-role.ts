@@ -445,10 +445,10 @@ export class ShardLeaderRole implements ShardLeaderPort {
 
   /** Makes the replicas compare their hashes (R22). */
   #compareHashes(): void {
-    const mark = this.#deps.machine.latestHashSample;
-    if (mark === undefined || mark.index <= this.#lastMark) return;
-    if (this.#propose(out => writeCommand(out, { kind: 'check', index: mark.index, hash: mark.hash })))
-      this.#lastMark = mark.index;
+    const sample = this.#deps.machine.latestHashSample;
+    if (sample === undefined || sample.index <= this.#lastMark) return;
+    if (this.#propose(out => writeCommand(out, { kind: 'check', index: sample.index, hash: sample.hash })))
+      this.#lastMark = sample.index;
   }
 
   #propose(write: (out: ByteWriter) => void, commandCount = 1): boolean {

@@ -49,7 +49,7 @@ interface LeftOut {
   readonly entry: FileEntry;
   readonly reason: string;
   /** The hash of what the cluster has instead. */
-  readonly mark: string;
+  readonly fingerprint: string;
 }
 
 export class ChangedDefinitions {
@@ -152,7 +152,11 @@ export class ChangedDefinitions {
     const { logger } = this.#deps;
     const { definitionsFile: path, importChangedDefinitions } = this.#config;
     const { management } = deps;
-    const leave = (entry: FileEntry, reason: string): LeftOut => ({ entry, reason, mark: markOf(entry, management) });
+    const leave = (entry: FileEntry, reason: string): LeftOut => ({
+      entry,
+      reason,
+      fingerprint: fingerprintOf(entry, management),
+    });
     if (seen === undefined) {
       const results = await checkEntries(all, deps);
       const items = [...results.values()]
@@ -167,13 +171,13 @@ export class ChangedDefinitions {
       });
     }
     // Docker mounts an empty directory in place of a missing file. Without the hashes, each entry would be new when the file is back.
-    if (isEmptyDirectory && seen.marks.size > 0) {
+    if (isEmptyDirectory && seen.fingerprints.size > 0) {
       this.#file = { ok: false, error: `"definitionsFile" ${path} is an empty directory` };
       return [];
     }
     const isDue = (entry: FileEntry): boolean => {
-      const mark = seen.marks.get(entry.hash);
-      return mark === undefined || (mark !== DONE && mark === markOf(entry, management));
+      const fingerprint = seen.fingerprints.get(entry.hash);
+      return fingerprint === undefined || (fingerprint !== DONE && fingerprint === fingerprintOf(entry, management));
     };
     const changed = all.filter(isDue);
     if (!importChangedDefinitions) {
@@ -194,14 +198,16 @@ export class ChangedDefinitions {
     if (count > 0) logger.info({}, `imported ${formatCount(count)} changed definitions from ${path}`);
     return entries.flatMap(entry => {
       const result = results.get(entry.item)!;
-      return isImported(result) ? [] : { entry, reason: result.detail, mark: markOf(entry, deps.management) };
+      return isImported(result)
+        ? []
+        : { entry, reason: result.detail, fingerprint: fingerprintOf(entry, deps.management) };
     });
   }
 
   async #remove(seen: SeenDefinitions | undefined, management: Management, removals: Removals): Promise<KeptAccess[]> {
     if (this.#file?.ok !== true) return [];
     const { logger } = this.#deps;
-    const changed = this.#entries.filter(({ hash }) => seen?.marks.has(hash) === false);
+    const changed = this.#entries.filter(({ hash }) => seen?.fingerprints.has(hash) === false);
     await removals.end({ changed: accessIn(changed), all: accessIn(this.#entries) });
     const isThere = (access: Access): boolean => isInCluster(access, management);
     const lost = lackingIn(this.#entries, seen?.access ?? []);
@@ -238,11 +244,11 @@ export class ChangedDefinitions {
   #record(leftOut: readonly LeftOut[]): void {
     if (this.#file?.ok !== true) return;
     this.#leftOut = leftOut;
-    const marks = new Map(this.#file.value.entries.map(({ hash }) => [hash, DONE]));
-    for (const { entry, mark } of leftOut) marks.set(entry.hash, mark);
+    const fingerprints = new Map(this.#file.value.entries.map(({ hash }) => [hash, DONE]));
+    for (const { entry, fingerprint } of leftOut) fingerprints.set(entry.hash, fingerprint);
     const access = [...accessIn(this.#entries), ...this.#kept.map(kept => kept.access)];
     try {
-      writeSeen(this.#config.dataDir, { marks, access });
+      writeSeen(this.#config.dataDir, { fingerprints, access });
     } catch (error) {
       this.#storeFault = (error as Error).message;
     }
@@ -298,11 +304,12 @@ async function stillLeftOut(leftOut: readonly LeftOut[], deps: EntryImportDepend
     deps,
   );
   return leftOut.filter(
-    ({ entry, mark }) => !isUnchanged(results.get(entry.item)!) && mark === markOf(entry, deps.management),
+    ({ entry, fingerprint }) =>
+      !isUnchanged(results.get(entry.item)!) && fingerprint === fingerprintOf(entry, deps.management),
   );
 }
 
-const markOf = ({ definition }: FileEntry, management: Management): string =>
+const fingerprintOf = ({ definition }: FileEntry, management: Management): string =>
   hashOfJson(valueInCluster(definition, management) ?? null);
 
 /** The value that an import would replace. Queues, exchanges and bindings are never replaced. */

@@ -7,12 +7,12 @@ import type { Access } from './removed-access.ts';
 const FILE = 'seen-definitions.json';
 const FORMAT = 1;
 
-/** The mark of an entry that needs no import. */
+/** The fingerprint of an entry that needs no import. */
 export const DONE = '';
 
 export interface SeenDefinitions {
   /** The hashes of the entries that a node saw last. An entry that was left out has the hash of what the cluster had instead. */
-  readonly marks: ReadonlyMap<string, string>;
+  readonly fingerprints: ReadonlyMap<string, string>;
   /** The users and permissions of these entries, and earlier ones that are not removed yet. Release 1.1.0 does not store them. */
   readonly access: readonly Access[];
 }
@@ -30,10 +30,13 @@ export function readSeen(dataDir: string): SeenDefinitions | undefined {
   const { format, entries, access = [] } = isObject(stored) ? stored : {};
   if (format !== FORMAT || !isObject(entries) || !Array.isArray(access) || !access.every(isAccess))
     throw new Error(`${FILE} is of a later release, or damaged`);
-  return { marks: new Map(Object.entries(entries).map(([hash, mark]) => [hash, String(mark)])), access };
+  return {
+    fingerprints: new Map(Object.entries(entries).map(([hash, fingerprint]) => [hash, String(fingerprint)])),
+    access,
+  };
 }
 
-export function writeSeen(dataDir: string, { marks, access }: SeenDefinitions): void {
-  const stored = { format: FORMAT, entries: Object.fromEntries(marks), access };
+export function writeSeen(dataDir: string, { fingerprints, access }: SeenDefinitions): void {
+  const stored = { format: FORMAT, entries: Object.fromEntries(fingerprints), access };
   writeDurably(dataDir, FILE, Buffer.from(JSON.stringify(stored)));
 }

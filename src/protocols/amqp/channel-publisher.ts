@@ -12,7 +12,7 @@ import { type AmqpError, amqpError, isAmqpError } from './amqp-error.ts';
 import { AmqpPublish } from './amqp-publish.ts';
 import { reasonTag, resultTag } from './announced-reasons.ts';
 import type { ChannelContext } from './channel-context.ts';
-import { isMarkedRenewal, replyToRequest, takesRequest } from './channel-requests.ts';
+import { hasRenewalType, replyToRequest, takesRequest } from './channel-requests.ts';
 import { ChannelTransaction } from './channel-transaction.ts';
 import { ConfirmLedger } from './confirm-ledger.ts';
 import { ContentAssembler } from './content-assembler.ts';
@@ -221,7 +221,7 @@ export class ChannelPublisher {
     publish.bodyBytes = this.#assembler.bodyBytes;
     const wrong = this.#published.check(properties, 0, properties.length, this.#context.broker);
     if (wrong !== undefined) return this.#refusal(wrong);
-    if (this.#isRequest || (this.#mayBeRequest && isMarkedRenewal(this.#context, publish)))
+    if (this.#isRequest || (this.#mayBeRequest && hasRenewalType(this.#context, publish)))
       return this.#request(publish);
     publish.expirationMs = this.#published.expirationMs;
     const about = this.#result;

@@ -69,7 +69,7 @@ export const takesRequest = ({ askApi, session }: ChannelContext, key: string): 
   (key === RENEWAL_KEY || key === JOB_QUEUE_KEY) && askApi !== undefined && session.queueId(key) === undefined;
 
 /** Whether the message's `type` marks it as a renewal. That works even if a queue named `amq.lease` exists. */
-export const isMarkedRenewal = (
+export const hasRenewalType = (
   { askApi }: ChannelContext,
   { exchange, routingKey, properties }: AmqpPublish,
 ): boolean =>

@@ -100,7 +100,7 @@ const knownCancellation = record({
   /** Tells the cancellations of one job apart. All queues have the same one. */
   number: number('u32'),
 });
-/** The mark of a cancelled job, with its id. */
+/** The record of a cancelled job, with its id. */
 export type KnownCancellation = ValueOf<typeof knownCancellation>;
 export type Cancellation = Pick<KnownCancellation, 'how' | 'number'>;
 export const storedCancellations = list('u16', knownCancellation, REMEMBERED_MAX);
@@ -162,7 +162,7 @@ export interface EarlierRecords {
 }
 
 /** A text that differs after each change of a state. Empty: the queue does not know the id. */
-export function markOf(status: MessageStatus | undefined): string {
+export function fingerprintOf(status: MessageStatus | undefined): string {
   if (status === undefined || status.state === 'unknown') return status?.keyedJobId ?? '';
   const { state, atMs, attempts, isCancelled, resultAt, progress, cancelledDeliveries = [] } = status;
   return [

@@ -245,8 +245,8 @@ export class ReferenceChunk extends StatePage {
       }
       const timeMs = storage.times?.[i] ?? NEVER;
       const pardons = storage.pardons?.[i] ?? 0;
-      const marks = storage.flags?.[i] ?? 0;
-      const isMarked = pardons + marks > 0;
+      const flags = storage.flags?.[i] ?? 0;
+      const isMarked = pardons + flags > 0;
       const id = storage.idOf(i);
       const messageGroup = storage.messageGroupOf(i);
       const turnFields = turnFieldsOf(storage, i);
@@ -261,7 +261,7 @@ export class ReferenceChunk extends StatePage {
       if (timeMs !== NEVER) out.f64(timeMs);
       if (isMarked) {
         out.u16(pardons);
-        out.u8(marks);
+        out.u8(flags);
       }
       if (id !== undefined) for (const word of id) out.u32(word);
       if (messageGroup !== 0) storedGroup.write(out, messageGroup);

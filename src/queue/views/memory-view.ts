@@ -9,7 +9,7 @@ import type { IdWindow } from '../state/id-window.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
-/** The things that queues keep in the memory of each replica. `ids` are those that a queue remembers for `x-cache-ttl`, and the marks of cancelled jobs. */
+/** The things that queues keep in the memory of each replica. `ids` are those that a queue remembers for `x-cache-ttl`, and the records of cancelled jobs. */
 export const MEMORY_KINDS = ['messages', 'streams', 'histories', 'states', 'results', 'ids'] as const;
 export type MemoryKind = (typeof MEMORY_KINDS)[number];
 /** In bytes. */

@@ -1,5 +1,5 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
-import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import type { QueueSummary } from '../../broker/operators/queue-summary.ts';
 import { deleteAsShown, purgeAsShown } from '../../broker/operators/shown-queues.ts';
 import type { InternalBroker, PurgeBound, Result } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
@@ -88,15 +88,15 @@ export class Clearing extends TaskRun<TakenMessage> {
     const { vhost, order } = this.task;
     const queue = this.gateway.topology.queueById(id);
     if (queue === undefined) return true;
-    const mark = async (): Promise<Result<QueueMark>> => {
-      const marked = await this.#deps.ask('queue-mark', queue, {});
-      return marked
-        ? succeeded(marked)
+    const summarize = async (): Promise<Result<QueueSummary>> => {
+      const summary = await this.#deps.ask('queue-mark', queue, {});
+      return summary
+        ? succeeded(summary)
         : failed({ code: 'unavailable', text: `no answer from the leader of '${queue.name}'` });
     };
     const clear = order.kind === 'purge-queues' ? purgeAsShown : deleteAsShown;
     const cleared = await InternalClient.ask(this.#deps.broker, { vhost, startedBy: order.user }, session =>
-      clear({ session, name: queue.name, bound, version: this.gateway.version, mark }),
+      clear({ session, name: queue.name, bound, version: this.gateway.version, summarize }),
     );
     this.#refusal = undefined;
     if (cleared.ok || cleared.error.code === 'no-queue') return true;

@@ -1,5 +1,5 @@
 import { type MessagePosition, positionInQueue } from '../../broker/operators/partition-positions.ts';
-import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import type { QueueSummary } from '../../broker/operators/queue-summary.ts';
 import { removeFromPartitions } from '../../broker/operators/remove-messages.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { addedDoubts, type Doubts, doubtTexts, NO_DOUBTS } from '../../http-api/doubts.ts';
@@ -55,17 +55,17 @@ export class Deletion extends TaskRun<TakenMessage> {
     const { task, gateway } = this;
     const queue = gateway.topology.queue(task.vhost, task.order.queue);
     if (queue?.id !== this.#request.from) return this.end('failed', `queue '${task.order.queue}' is gone`);
-    const mark = await this.responseTo(() => this.#deps.ask('queue-mark', queue, {}));
-    if (mark === undefined) return;
-    this.doneBefore = Math.max(0, mark.purged - this.#request.leftBefore);
+    const summary = await this.responseTo(() => this.#deps.ask('queue-mark', queue, {}));
+    if (summary === undefined) return;
+    this.doneBefore = Math.max(0, summary.purged - this.#request.leftBefore);
     if (task.isStopped) this.end('stopped');
-    else if ((await this.enter([])) && (await this.#removeAll(queue, mark))) this.end('done');
+    else if ((await this.enter([])) && (await this.#removeAll(queue, summary))) this.end('done');
   }
 
   /** False: the worker must stop. */
-  async #removeAll(queue: QueueRecord, mark: QueueMark): Promise<boolean> {
+  async #removeAll(queue: QueueRecord, summary: QueueSummary): Promise<boolean> {
     const { count = Number.POSITIVE_INFINITY } = this.#request;
-    for await (const places of this.#positionsIn(queue, mark)) {
+    for await (const places of this.#positionsIn(queue, summary)) {
       const left = count - this.done!;
       if (left <= 0) break;
       const some = places.slice(0, left);
@@ -77,12 +77,16 @@ export class Deletion extends TaskRun<TakenMessage> {
     return this.isWanted;
   }
 
-  async *#positionsIn(queue: QueueRecord, mark: QueueMark): AsyncGenerator<readonly MessagePosition[]> {
+  async *#positionsIn(queue: QueueRecord, summary: QueueSummary): AsyncGenerator<readonly MessagePosition[]> {
     const deps = { ask: this.#deps.ask, responseTo: this.responseTo };
     const doubted = (doubts: Doubts | undefined): void => {
       this.#doubts = addedDoubts(this.#doubts, doubts);
     };
-    for (const [i, { queue: partition, isPart, request }] of wantedPartitions(queue, mark, this.#request).entries()) {
+    for (const [i, { queue: partition, isPart, request }] of wantedPartitions(
+      queue,
+      summary,
+      this.#request,
+    ).entries()) {
       for await (const places of wantedPositions({ ...partition, isPart }, request, deps, doubted)) {
         yield queue.siblings === undefined
           ? places

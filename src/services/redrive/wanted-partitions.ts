@@ -1,5 +1,5 @@
 import { positionsInPartition } from '../../broker/operators/partition-positions.ts';
-import type { QueueMark } from '../../broker/operators/queue-mark.ts';
+import type { QueueSummary } from '../../broker/operators/queue-summary.ts';
 import { locationsOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
 import type { GroupId } from '../../lib/ids.ts';
 import { type PlacedRequest, placed, type RedriveRequest } from '../../service-definitions/requests/redrive-request.ts';
@@ -18,7 +18,7 @@ export interface WantedPartition {
 /** The partitions of a queue, in the order in which a task takes their messages. Nearly all queues have one. */
 export function wantedPartitions(
   queue: QueueRecord,
-  { left }: QueueMark,
+  { left }: QueueSummary,
   asked: RedriveRequest,
 ): readonly WantedPartition[] {
   const { previous, partCount } = queue;

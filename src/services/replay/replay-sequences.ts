@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { LastPublish } from '../../broker/operators/queue-mark.ts';
+import type { LastPublish } from '../../broker/operators/queue-summary.ts';
 import type { ProducerSequence } from '../../message/message-block.ts';
 
 /** The progress of a replay. */

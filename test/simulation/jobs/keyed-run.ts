@@ -19,7 +19,7 @@ import { failedQueueOf } from '../../../src/message/failed-queue.ts';
 import { type FieldTable, text, textOf } from '../../../src/message/field-table.ts';
 import { ID_HEADER, KEY_HEADER, RUN_HEADER } from '../../../src/message/job-key.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
-import { PROBE_MARK } from '../../../src/message/note-headers.ts';
+import { PROBE_HEADER } from '../../../src/message/note-headers.ts';
 import { decodeProperties, encodeProperties } from '../../../src/message/properties.ts';
 import { plainPublish } from '../../harness/broker/plain-publish.ts';
 import {
@@ -189,7 +189,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
       const session: BrokerSession = openSession(connection, delivery => {
         if (!connections.has(connection)) return;
         const { job, headers } = jobIn(delivery);
-        const [number, attempt, isProbe] = [delivery.number, delivery.deliveryCount + 1, PROBE_MARK in headers];
+        const [number, attempt, isProbe] = [delivery.number, delivery.deliveryCount + 1, PROBE_HEADER in headers];
         const name = ids.delivered(delivery);
         const end = orders.began(job.number, world.nowMs);
         running.add(end);

@@ -158,9 +158,9 @@ it('the shard refuses a deletion if a message arrives after the check of the nod
   const scene = await Scene.begin();
   await scene.queue('q');
   const queue = toClear(scene, (await look(scene, 'delete-queues')).shown);
-  const mark = await scene.client.answer('the mark', queue.mark());
+  const summary = await scene.client.answer('the summary', queue.summarize());
   await publish(scene, 'new', 1);
-  const deleted = deleteAsShown({ ...queue, mark: async () => mark });
+  const deleted = deleteAsShown({ ...queue, summarize: async () => summary });
   expect(await scene.client.answer('an answer', deleted)).toMatchObject(MORE);
   expect(await bodiesIn(scene.shell, 'q')).toEqual(['new0']);
 });

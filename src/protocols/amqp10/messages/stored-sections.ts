@@ -21,7 +21,7 @@ export interface DataHead {
 }
 
 const NO_HEADS: readonly DataHead[] = [];
-/** Marks the form with `heads`. Annotations are never this long, so the mark cannot be taken for their length. */
+/** Marks the form with `heads`. Annotations are never this long, so the marker cannot be taken for their length. */
 const WITH_HEADS = 0xffff_ffff;
 
 /**

@@ -9,11 +9,11 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 
-/** The marks that a queue with `x-track` keeps of cancelled jobs. `queue/rules/settling/cancellation.ts` has their meaning. */
+/** The records that a queue with `x-track` keeps of cancelled jobs. `queue/rules/settling/cancellation.ts` has their meaning. */
 
-/** A queue also has the marks of the jobs of other queues, so it keeps this many even with a lower `x-track-max`. */
+/** A queue also has the records of the jobs of other queues, so it keeps this many even with a lower `x-track-max`. */
 const CANCELLATIONS_MIN = 100_000;
-/** The search for a cancellation ends after this number of later marks of its job (R21). It then counts as lifted. */
+/** The search for a cancellation ends after this number of later records of its job (R21). It then counts as lifted. */
 const SEARCH_MAX = 10_000;
 
 const limitsOf = (config: QueueConfig): IdWindowLimits => ({
@@ -21,7 +21,7 @@ const limitsOf = (config: QueueConfig): IdWindowLimits => ({
   idsMax: Math.max(config.track!.idsMax, CANCELLATIONS_MIN),
 });
 
-/** The marks of a queue, which are created when the first one needs them. `pages`: those of a checkpoint. */
+/** The records of a queue, which are created when the first one needs them. `pages`: those of a checkpoint. */
 export function openCancellations(
   { id, tracking }: QueueState,
   pages?: readonly CancellationPage[],
@@ -39,25 +39,28 @@ export function lastCancellation(
   return found && { digest: id, atMs: found.page.timeAt(found.slot), ...found.page.cancellationAt(found.slot) };
 }
 
-export const isInForce = (mark: Cancellation | undefined): boolean => mark !== undefined && mark.how !== 'lifted';
+export const isInForce = (cancellation: Cancellation | undefined): boolean =>
+  cancellation !== undefined && cancellation.how !== 'lifted';
 
 export function addCancellation(
   state: ShardState,
   queue: QueueState,
   id: Digest,
-  mark: Cancellation,
+  cancellation: Cancellation,
   atMs = state.timeMs,
 ): void {
   const { config } = queue;
   if (config.track === undefined || atMs + cancellationsMsOf(config) <= state.timeMs) return;
-  const marks = openCancellations(queue);
-  // Marks are in the order of their times.
-  marks.add(state.tracker, id, Math.min(state.timeMs, Math.max(marks.lastMs, atMs)), limitsOf(config)).describe(mark);
-  state.hash.mixWide(marks.end);
+  const cancellations = openCancellations(queue);
+  // Records are in the order of their times.
+  cancellations
+    .add(state.tracker, id, Math.min(state.timeMs, Math.max(cancellations.lastMs, atMs)), limitsOf(config))
+    .describe(cancellation);
+  state.hash.mixWide(cancellations.end);
   scheduleDeadline(state, queue);
 }
 
-/** Whether the queue has lifted the cancellation with this number, or a later one of the same job. Undefined: it has no such mark. */
+/** Whether the queue has lifted the cancellation with this number, or a later one of the same job. Undefined: it has no such record. */
 export function hasLifted(
   state: ShardState,
   { config, tracking }: QueueState,
@@ -67,9 +70,9 @@ export function hasLifted(
   if (config.track === undefined || tracking?.cancels === undefined) return undefined;
   let [wasLifted, seen] = [false, 0];
   for (const { page, slot } of tracking.cancels.entriesOf(id, state.timeMs, limitsOf(config))) {
-    const mark = page.cancellationAt(slot);
-    wasLifted ||= mark.how === 'lifted';
-    if (mark.number === number || ++seen === SEARCH_MAX) return wasLifted;
+    const cancellation = page.cancellationAt(slot);
+    wasLifted ||= cancellation.how === 'lifted';
+    if (cancellation.number === number || ++seen === SEARCH_MAX) return wasLifted;
   }
   return undefined;
 }
@@ -80,16 +83,21 @@ export interface KnownCancellationPage {
   readonly next: number | undefined;
 }
 
-/** For a backup: the marks from a place on, the oldest first. */
+/** For a backup: the records from a position on, the oldest first. */
 export function knownCancellations(state: ShardState, id: QueueId, from: number): KnownCancellationPage {
   const { config, tracking } = state.queues.get(id) ?? {};
-  const marks: KnownCancellation[] = [];
-  if (config?.track === undefined || tracking?.cancels === undefined) return { marks, next: undefined };
+  const cancellations: KnownCancellation[] = [];
+  if (config?.track === undefined || tracking?.cancels === undefined) return { marks: cancellations, next: undefined };
   for (const { at, page, slot } of tracking.cancels.from(from, limitsOf(config))) {
-    if (marks.length === REMEMBERED_MAX) return { marks, next: at };
+    if (cancellations.length === REMEMBERED_MAX) return { marks: cancellations, next: at };
     const { how, number } = page.cancellationAt(slot);
-    // No job runs after a restore, and a cluster that is being upgraded knows no mark `spared`.
-    marks.push({ digest: idAt(page, slot), atMs: page.timeAt(slot), how: how === 'spared' ? 'revoked' : how, number });
+    // No job runs after a restore, and a cluster that is being upgraded knows no cancellation `spared`.
+    cancellations.push({
+      digest: idAt(page, slot),
+      atMs: page.timeAt(slot),
+      how: how === 'spared' ? 'revoked' : how,
+      number,
+    });
   }
-  return { marks, next: undefined };
+  return { marks: cancellations, next: undefined };
 }

@@ -84,8 +84,8 @@ export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: 
   // The acknowledgement of the attempt can come before its retry.
   if (!tracking!.living.knows(id) && !awaitsRetry(state, queue, id)) return false;
   // An attempt that is cancelled and submitted again leaves no end.
-  const mark = lastCancellation(state, queue, id);
-  if (mark?.how === 'lifted' && mark.atMs > sinceMs) return true;
+  const cancellation = lastCancellation(state, queue, id);
+  if (cancellation?.how === 'lifted' && cancellation.atMs > sinceMs) return true;
   let seen = 0;
   for (const end of tracking!.ends.entriesOf(id, state.timeMs, config.track)) {
     if (end.page.timeAt(end.slot) < sinceMs) return false;

@@ -76,8 +76,8 @@ it('a query does not wait for a queue that loses its leader meanwhile', async ()
 it('a revocation marks no queue only because the search cannot rule it out', async () => {
   for (const name of ['expected', 'other']) await client.declare(name, TRACKED);
   const queues = gateway.topology.shownQueues('/');
-  const marksIn = ({ name }: { name: string }): boolean => name === 'expected';
-  const revocation = { number: 1, isRevoked: true, isSpared: false, freesIdIn: () => false, marksIn };
+  const isRecordedIn = ({ name }: { name: string }): boolean => name === 'expected';
+  const revocation = { number: 1, isRevoked: true, isSpared: false, freesIdIn: () => false, isRecordedIn };
   await gateway.answer(messageStates(gateway, queues, 'job', revocation));
   for (const [i, { name }] of queues.entries()) {
     const job = plainPublish(name, 'x', { sequence: 2 + i });

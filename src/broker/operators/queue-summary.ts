@@ -3,7 +3,7 @@ import type { LastPublish } from '../../queue/pages/known-publishes.ts';
 export type { LastPublish };
 
 /** The state of a queue at one moment, by which later messages can be recognized. */
-export interface QueueMark {
+export interface QueueSummary {
   /** The last entry in the log of the queue's home. Later messages have a higher one. */
   readonly entry: number;
   readonly ready: number;
@@ -29,8 +29,8 @@ export interface QueueMark {
   readonly stoppedReleases?: readonly string[];
   /** The partition of a queue that has messages in two shards, in the earlier one (R33). The other numbers include it. */
   readonly left?: LeftPartition | undefined;
-  /** The marks of the partitions of a queue with `x-parts`, in their order. `entry` above is that of the first partition. */
-  readonly parts?: readonly Pick<QueueMark, 'entry' | 'ready'>[] | undefined;
+  /** The summaries of the partitions of a queue with `x-parts`, in their order. `entry` above is that of the first partition. */
+  readonly parts?: readonly Pick<QueueSummary, 'entry' | 'ready'>[] | undefined;
 }
 
 export interface LeftPartition {
@@ -38,8 +38,8 @@ export interface LeftPartition {
   readonly end: number;
 }
 
-/** Adds up the marks of the partitions of a queue with `x-parts` (R34). All consumers are in all partitions. */
-export function markOfPartitions(parts: readonly QueueMark[]): QueueMark {
+/** Adds up the summaries of the partitions of a queue with `x-parts` (R34). All consumers are in all partitions. */
+export function summaryOfPartitions(parts: readonly QueueSummary[]): QueueSummary {
   const sumOf = (name: 'ready' | 'delayed' | 'onHold' | 'unacked' | 'moved' | 'purged'): number =>
     parts.reduce((sum, partition) => sum + (partition[name] ?? 0), 0);
   const sums = {
