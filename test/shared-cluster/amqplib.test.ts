@@ -7,7 +7,7 @@ import type { AmqpLimits } from '../../src/protocols/amqp/limits.ts';
 import { REFUSALS_MAX } from '../../src/protocols/socket/client-connections.ts';
 import { MemoryBroker } from '../harness/broker/memory-broker.ts';
 import { listen } from '../harness/clients/client-port.ts';
-import { connectionRoom } from '../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../harness/clients/connection-slots.ts';
 
 /** A real client over a loopback socket, against the adapter with a broker in memory. */
 let broker: MemoryBroker;
@@ -24,8 +24,8 @@ async function start(limits: Partial<AmqpLimits> = {}, connectionsMax?: number):
     warnings.push(text);
   };
   const logger = { info: warn, warn, error: warn };
-  const room = connectionRoom(connectionsMax, text => warn({}, text));
-  const deps = { broker, clock: new SystemClock(), logger, room };
+  const slots = connectionSlots(connectionsMax, text => warn({}, text));
+  const deps = { broker, clock: new SystemClock(), logger, slots };
   server = amqpServer(limits, deps);
   port = await listen(server);
 }

@@ -10,22 +10,22 @@ export const ENTRY_BYTES: Readonly<Record<Kept['kind'], number>> = {
   ids: 30,
 };
 const MEASURED_MIN = 50_000;
-/** Advised values leave this much room for a rate that varies. */
+/** Advised values leave this much margin for a rate that varies. */
 export const MARGIN = 1.1;
 /** When memory is short, the references and tables of a stream or history take as much as this number of entries. */
 const UNBUNDLED_MAX = 10_000;
 
 /**
- * Returns the entries whose times will not fit into `roomBytes` at the present rates, each with the time that would. The largest virtual
+ * Returns the entries whose times will not fit into `capacityBytes` at the present rates, each with the time that would. The largest virtual
  * hosts give first, and their largest queues, so these get equal shares of the room that the others leave.
  */
-export function fittingTimes(pasts: readonly KeptPast[], roomBytes: number): Map<Kept, number> {
+export function fittingTimes(pasts: readonly KeptPast[], capacityBytes: number): Map<Kept, number> {
   const byVhost = new Map<string, KeptPast[]>();
   for (const past of pasts) byVhost.getOrInsertComputed(past.memory.vhost, () => []).push(past);
   const needOf = (past: KeptPast): number => bytesFor(past, TRACK_MS_MAX);
   const vhostBytes = shareOf(
     Array.from(byVhost.values(), queues => sum(queues, needOf)),
-    roomBytes,
+    capacityBytes,
   );
   const times = new Map<Kept, number>();
   for (const queues of byVhost.values()) {
@@ -39,9 +39,9 @@ export function fittingTimes(pasts: readonly KeptPast[], roomBytes: number): Map
 }
 
 /** The size to which the largest needs must shrink. */
-function shareOf(needs: readonly number[], roomBytes: number): number {
-  const fits = (shareBytes: number): boolean => sum(needs, bytes => Math.min(bytes, shareBytes)) <= roomBytes;
-  return fits(Number.POSITIVE_INFINITY) ? Number.POSITIVE_INFINITY : highest(roomBytes, fits);
+function shareOf(needs: readonly number[], capacityBytes: number): number {
+  const fits = (shareBytes: number): boolean => sum(needs, bytes => Math.min(bytes, shareBytes)) <= capacityBytes;
+  return fits(Number.POSITIVE_INFINITY) ? Number.POSITIVE_INFINITY : highest(capacityBytes, fits);
 }
 
 /** A stream without limits has no size at which it stops. The trend of the node's memory reports it. */

@@ -53,7 +53,7 @@ export function shortTimesOf(node: ClusterNode, max: number, nowMs: number): Sho
     ),
     ...fittingTimes(
       only(({ kind }) => kind === 'streams'),
-      node.memoryRoomBytes,
+      node.memoryCapacityBytes,
     ),
   ]);
   const hasRoom = !node.records.isNearBudget();

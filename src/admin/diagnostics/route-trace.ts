@@ -25,7 +25,7 @@ import { SeededRandom } from '../../lib/random.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { delayMsOf } from '../../message/delay-header.ts';
 import type { FieldTable } from '../../message/field-table.ts';
-import { queuesWithoutRoom, type RoomDependencies, type Shortage } from './queue-room.ts';
+import { type CapacityDependencies, type Shortage, shortagesOf } from './queue-capacity.ts';
 
 export interface TraceRequest {
   readonly vhost: string;
@@ -51,7 +51,7 @@ const SHORTAGES: Readonly<Record<Shortage, string>> = {
 
 type Gateway = Pick<ClusterGateway, 'topology' | 'router' | 'home' | 'settings' | 'version'>;
 
-export interface TraceDependencies extends RoomDependencies {
+export interface TraceDependencies extends CapacityDependencies {
   readonly gateway: Gateway;
   readonly wallMs: () => number;
 }
@@ -67,17 +67,17 @@ export async function traceRoute(deps: TraceDependencies, request: TraceRequest)
   const route = checkedRoute(deps, vhost, message);
   if ('code' in route) return failed(route);
   if (name === DEFAULT_EXCHANGE)
-    return succeeded(traceOf(defaultSteps(message, route), route, await queuesWithoutRoom(deps, route)));
+    return succeeded(traceOf(defaultSteps(message, route), route, await shortagesOf(deps, route)));
   const exchange = topology.exchange(vhost, name)!;
   const hops = router.trace(exchange, message);
   const steps = new Explainer(gateway, message, hops).steps(exchange);
   const reached = queuesOf(topology, hops);
-  // The room in a queue counts only when a delay is over.
+  // The capacity of a queue counts only when a delay is over.
   const atOnce = queuesOf(
     topology,
     route.some(({ id }) => isDelayQueue(id)) ? undelayed(topology, exchange, hops) : hops,
   );
-  return succeeded(traceOf(steps, reached, await queuesWithoutRoom(deps, atOnce)));
+  return succeeded(traceOf(steps, reached, await shortagesOf(deps, atOnce)));
 }
 
 /** Makes the checks of a publish on its node. */

@@ -4,7 +4,7 @@
  *     {"$steps":{NAME:JSON,"$exact":{"steps":{NAME:EXACT},"progress":EXACT}},"$done":[NAME],"progress":JSON}
  *
  * - `$done` names the steps that are done, but have no JSON. The name of a `DROPPED_SCALAR` stands in a list of its own.
- * - `$exact` has the values that differ from their JSON. If there is no room for both, their JSON is left out.
+ * - `$exact` has the values that differ from their JSON. If there is no space for both, their JSON is left out.
  * - A step that has returned `undefined` is `null`, and stands before `$exact`.
  *
  * A worker of 1.1.0 can run another attempt of the same job. It reads the JSON, keeps `$exact` as if it were a step, and adds its own steps

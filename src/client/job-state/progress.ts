@@ -8,7 +8,7 @@ import { type SavedValue, savedValueOf, valueIn } from './saved-value.ts';
 
 /** The header with the progress that an earlier attempt has saved. */
 export const PROGRESS = 'x-progress';
-const NO_ROOM = `the progress and the steps of a job have at most ${NOTES_BYTES_MAX} bytes together`;
+const TOO_LARGE = `the progress and the steps of a job have at most ${NOTES_BYTES_MAX} bytes together`;
 
 export const refusedProgress = (): WarrenError =>
   new WarrenError('REJECTED', `the progress is not saved: ${PROGRESS_REFUSAL}`);
@@ -98,7 +98,7 @@ export class Progress {
   save(given: unknown, percent: number | undefined): Promise<void> {
     try {
       const progress = savedValueOf(given);
-      if (!this.#fits(progress)) throw new Error(NO_ROOM);
+      if (!this.#fits(progress)) throw new Error(TOO_LARGE);
       this.#value = valueIn(progress);
       this.#progress = progress;
     } catch (error) {
@@ -111,7 +111,7 @@ export class Progress {
     if (name === EXACT) throw invalid(`no step can have the name '${name}'`);
     if (this.#steps.has(name)) return this.#resultOf(name);
     if (!this.#fits(this.#progress, [name, DROPPED_SCALAR]))
-      throw new PermanentError(`step '${name}' is not run: ${NO_ROOM}`);
+      throw new PermanentError(`step '${name}' is not run: ${TOO_LARGE}`);
     let result: unknown;
     this.#running.push(name);
     try {
@@ -132,7 +132,7 @@ export class Progress {
   /** Saves a value among the steps, and replaces an earlier one. Unlike a step, it rejects unless the value is stored. */
   async record(name: string, value: unknown): Promise<void> {
     const step = savedValueOf(value);
-    if (!this.#fits(this.#progress, [name, step])) throw new PermanentError(NO_ROOM);
+    if (!this.#fits(this.#progress, [name, step])) throw new PermanentError(TOO_LARGE);
     this.#steps.set(name, step);
     if (!(await this.#store(textOf({ progress: this.#progress, steps: this.#steps }), undefined)))
       throw refusedProgress();
@@ -141,7 +141,7 @@ export class Progress {
   #keep(name: string, result: unknown): void {
     try {
       const step = savedValueOf(result);
-      if (!this.#fits(this.#progress, [name, step])) throw new Error(NO_ROOM);
+      if (!this.#fits(this.#progress, [name, step])) throw new Error(TOO_LARGE);
       this.#steps.set(name, step);
     } catch (error) {
       this.#warn(`the result of step '${name}' is dropped, so a later attempt cannot read it: ${messageOf(error)}`);

@@ -7,13 +7,13 @@ import { bytesIn, hidesContent, isError, isPending } from '../values/bodies.ts';
 import { described } from '../values/checks.ts';
 
 export interface SavedValue {
-  /** What operators and other workers read. Undefined: the value is `undefined`, or there was no room for its JSON. */
+  /** What operators and other workers read. Undefined: the value is `undefined`, or there was no space for its JSON. */
   readonly json: string | undefined;
   /** The value in the format of devalue, if its JSON is not the same value. */
   readonly exact?: string;
 }
 
-/** Shorter lists take less room in the format of devalue. */
+/** Shorter lists take less space in the format of devalue. */
 const LIST_ITEMS_MIN = 8;
 
 const base64Of = (value: unknown) => Buffer.isBuffer(value) && [value.toString('base64')];
@@ -21,7 +21,7 @@ const bufferOf = ([base64]: [string]): Buffer => Buffer.from(base64, 'base64');
 
 const isSameAsJson = (value: unknown, json: string): boolean => isDeepStrictEqual(JSON.parse(json), value);
 
-/** devalue adds an index to each item, with which a list of ids would take up to twice its room. */
+/** devalue adds an index to each item, with which a list of ids would take up to twice its space. */
 function jsonOfList(value: unknown): string | false {
   const json = Array.isArray(value) && value.length >= LIST_ITEMS_MIN && longJsonText(value);
   return json && isSameAsJson(value, json) && json;
@@ -38,7 +38,7 @@ function copyOfBytes(value: object, bytes: Uint8Array): unknown {
 /** Replaces each instance of a class that devalue does not know by its JSON. Throws if that would lose its content. */
 function withoutClasses(whole: unknown): unknown {
   // Each part takes at least one byte.
-  let room = NOTES_BYTES_MAX;
+  let freeBytes = NOTES_BYTES_MAX;
   const isData = (value: unknown): boolean => typeof value !== 'function' && typeof value !== 'symbol';
   const holders = new Set<unknown>();
   const convert = (value: unknown): unknown => {
@@ -50,8 +50,8 @@ function withoutClasses(whole: unknown): unknown {
   };
   const convertPart = (value: unknown): unknown => {
     const bytes = bytesIn(value);
-    room -= 1 + (bytes?.length ?? 0);
-    if (room < 0) throw new Error(`it has more than ${NOTES_BYTES_MAX} bytes`);
+    freeBytes -= 1 + (bytes?.length ?? 0);
+    if (freeBytes < 0) throw new Error(`it has more than ${NOTES_BYTES_MAX} bytes`);
     if (Object(value) !== value && isData(value)) return value;
     if (bytes !== undefined) return copyOfBytes(value as object, bytes);
     if (types.isDate(value)) return new Date(value.getTime());

@@ -1,7 +1,7 @@
 /**
  * Deduplication ids count in the budget for records, but are never deleted early. So a queue with too many refuses new ones (R30).
  *
- * A queue may have a multiple of the room that is still free, like a port of a switch with shared memory (dynamic thresholds, after
+ * A queue may have a multiple of the capacity that is still free, like a port of a switch with shared memory (dynamic thresholds, after
  * Choudhury and Hahne). A single queue can thus take nearly all of it, the largest queues are stopped first, and small ones go on.
  */
 
@@ -14,7 +14,7 @@ export const safeIdBytes = (budget: number): number => (budget * IDS_SHARE * TIM
 
 /**
  * The size above which a queue refuses new ids, if the ids of all queues have these sizes. A node that starts with less memory may have
- * no room at all. Its small queues then divide the rest of the budget.
+ * no capacity at all. Its small queues then divide the rest of the budget.
  */
 export function idBytesMax(budget: number, sizes: readonly number[]): number {
   const free = budget * IDS_SHARE - sizes.reduce((sum, bytes) => sum + bytes, 0);

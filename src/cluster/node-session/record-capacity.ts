@@ -34,7 +34,7 @@ const MISSED_ROUNDS_MAX = 10;
 const ASIDE_MS = 10_000;
 /** The histories of a shard that has bundled nothing for this time are cut like those that cannot be bundled. */
 const BUNDLING_MS_MAX = 5_000;
-/** A queue refuses new ids for this time after a node has asked. A node without room asks again after `ROUND_MS_MAX`. */
+/** A queue refuses new ids for this time after a node has asked. A node without capacity asks again after `ROUND_MS_MAX`. */
 const REFUSAL_MS = 5_000;
 
 interface HostedShard {
@@ -153,8 +153,8 @@ export class RecordCapacity {
     const idBytes = this.#limitIds(nowMs);
     if (bytes > this.bytesMax) this.#cut(nowMs, idBytes);
     else this.#bundled.clear();
-    const roomBytes = Math.min(this.bytesMax - bytes, safeIdBytes(this.bytesMax) - idBytes);
-    const pauseMs = Math.max(ROUND_MS_MAX, roomBytes / GROWTH_BYTES_PER_MS);
+    const freeBytes = Math.min(this.bytesMax - bytes, safeIdBytes(this.bytesMax) - idBytes);
+    const pauseMs = Math.max(ROUND_MS_MAX, freeBytes / GROWTH_BYTES_PER_MS);
     if (this.#awaited === undefined) this.#nextMeasureMs = nowMs + Math.min(pauseMs, PAUSE_MS_MAX);
   }
 

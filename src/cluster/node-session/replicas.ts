@@ -87,7 +87,7 @@ export class Replicas {
   readonly #opening = new Set<GroupId>();
   readonly #cleaner: JournalCleaner;
   readonly #sweep: StragglerSweep;
-  readonly #historyRoom: HistoryCapacity;
+  readonly #historyCapacity: HistoryCapacity;
   /** Shards that are not opened, with the reason: this node has lost data of them that no other replica has. */
   readonly #lost = new Map<GroupId, string>();
   /** Replicas that were given up since this node started: `store.recovered` still describes their deleted data. */
@@ -105,7 +105,7 @@ export class Replicas {
     const cleaning = { store, pause, monotonicMs, logger, group: (id: GroupId) => this.#replica(id) };
     this.#cleaner = new JournalCleaner(options.cleaning, cleaning);
     this.#sweep = new StragglerSweep(options.cleaning, cleaning);
-    this.#historyRoom = new HistoryCapacity(options.cleaning, {
+    this.#historyCapacity = new HistoryCapacity(options.cleaning, {
       shards: () => this.#shards.values(),
       cut: (group, through) => this.#cutHistories(group, through),
       pendingBytes: () => this.#sweep.pendingBytes,
@@ -134,7 +134,7 @@ export class Replicas {
     const hasStandbys = this.metadata.machine.members.standbys().length > 0;
     const keepsLog = hasStandbys || [...this.#shards.values()].some(({ replica }) => replica.isFillingFollower);
     // A standby changes nothing in the cluster that it follows.
-    if (this.#deps.followed === undefined) this.#historyRoom.tick(this.#deps.store.isShortOfRoom, keepsLog);
+    if (this.#deps.followed === undefined) this.#historyCapacity.tick(this.#deps.store.isShortOfRoom, keepsLog);
     this.#cleaner.tick();
     this.#sweep.tick();
     this.#comparison.tick();

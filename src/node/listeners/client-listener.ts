@@ -21,12 +21,12 @@ export interface ClientListenerDeps {
   readonly tls: TlsAcceptor | undefined;
   /** Undefined if there are no load balancers. */
   readonly balancers?: ProxyAcceptor | undefined;
-  readonly room: ConnectionSlots;
+  readonly slots: ConnectionSlots;
   readonly logger: Logger;
 }
 
 /** The maximum number of TLS handshakes beyond the limit of connections. They allow the server to tell clients why it refuses them. */
-const ROOMLESS_MAX = 16;
+const SLOTLESS_MAX = 16;
 
 /** The silence after which the system checks whether the client's machine still answers (TCP keep-alive). */
 const KEEP_ALIVE_MS = 60_000;
@@ -38,7 +38,7 @@ export class ClientListener {
   readonly #servers: Map<string, Server>;
   /** Sockets during their TLS handshake or PROXY header. */
   readonly #callers = new Set<Socket>();
-  #roomless = 0;
+  #slotless = 0;
 
   constructor(options: ClientListenerOptions, deps: ClientListenerDeps) {
     this.#options = options;
@@ -99,18 +99,18 @@ export class ClientListener {
 
   /** Reserves a connection during the handshake. The reservation ends when the protocol's server accepts the socket. */
   #reserveConnection(socket: Socket): (() => void) | undefined {
-    const { room } = this.#deps;
-    const hasRoom = room.enter();
-    if (!hasRoom && this.#roomless >= ROOMLESS_MAX) {
+    const { slots } = this.#deps;
+    const hasSlot = slots.enter();
+    if (!hasSlot && this.#slotless >= SLOTLESS_MAX) {
       socket.destroy();
       return undefined;
     }
-    if (!hasRoom) this.#roomless++;
+    if (!hasSlot) this.#slotless++;
     this.#callers.add(socket);
     const leave = (): void => {
       if (!this.#callers.delete(socket)) return;
-      if (hasRoom) room.leave();
-      else this.#roomless--;
+      if (hasSlot) slots.leave();
+      else this.#slotless--;
     };
     socket.once('close', leave);
     return leave;

@@ -88,7 +88,7 @@ interface Listener {
 export class Listeners {
   readonly #config: Config;
   readonly #deps: ListenerDeps;
-  readonly room: ConnectionSlots;
+  readonly slots: ConnectionSlots;
   readonly #grpcServer: GrpcServer;
   readonly #httpServer: HttpServer;
   /** Listeners for operators and probes. They are open during the start, and until the node has stopped. */
@@ -126,8 +126,8 @@ export class Listeners {
     const { channelMax, frameBytesMax, initialFrameBytesMax, heartbeatSeconds, tls } = config;
     const plan = planConnections(config.connectionsMax, config.peers.length, openFiles());
     if (plan.isReduced) logger.warn({ connectionsMax: plan.connectionsMax }, plan.advice);
-    const room = new ConnectionSlots(plan, { clock, logger });
-    this.room = room;
+    const slots = new ConnectionSlots(plan, { clock, logger });
+    this.slots = slots;
     const { userFrom } = tls;
     const certificateLogin = (socket: Socket): CertificateLogin =>
       userFrom === 'none' ? undefined : loginBehind(socket, userFrom);
@@ -136,7 +136,7 @@ export class Listeners {
       clock,
       logger: logger.child({ component: protocol }),
       uploads,
-      room,
+      slots,
       certificateLogin,
     });
     const mqtt = new MqttServer(
@@ -166,7 +166,7 @@ export class Listeners {
       clock,
       certificateLogin,
       logger: logger.child({ component: 'http' }),
-      room,
+      slots,
       management: deps.management,
       unreadiness: deps.monitor.unreadiness,
       settings: usedSettings(config),
@@ -199,7 +199,7 @@ export class Listeners {
         logger: logger.child({ component: 'amqp10' }),
         uploads,
         management: deps.management,
-        refusal: () => room.refusal,
+        refusal: () => slots.refusal,
       },
     );
     this.#listeners = [
@@ -221,7 +221,7 @@ export class Listeners {
             clock,
             logger: logger.child({ component: 'amqp' }),
             uploads,
-            room,
+            slots,
             certificateLogin: socket =>
               this.#asksForCertificates && userFrom !== 'none' && socket instanceof TLSSocket
                 ? (certificateLogin(socket) ?? failed('the client sent no certificate'))
@@ -248,7 +248,7 @@ export class Listeners {
           mqtt,
           {
             clock,
-            room,
+            slots,
           },
         ),
         applicationProtocols: ['http/1.1'],
@@ -266,7 +266,7 @@ export class Listeners {
             kind: 'text',
           },
           stomp,
-          { clock, room },
+          { clock, slots },
         ),
         applicationProtocols: ['http/1.1'],
       },
@@ -293,7 +293,7 @@ export class Listeners {
         broker: this.#attempts.counting(broker, 'grpc'),
         logger: logger.child({ component: 'grpc' }),
         uploads,
-        room,
+        slots,
         api: http.api,
         certificateLogin: certificate =>
           userFrom === 'none' ? undefined : loginOf(new X509Certificate(certificate), userFrom),
@@ -426,7 +426,7 @@ export class Listeners {
     const options = { balancers: addressList(proxies)!, isRequired: !WITH_OPTIONAL_HEADER.includes(name) };
     const isProxied = proxies.length > 0 && proxiedPorts.includes(name);
     const balancers = isProxied ? new ProxyAcceptor(options, { clock: this.#deps.clock, logger }) : undefined;
-    const deps = { accept: (socket: Socket) => server.accept(socket), balancers, tls, room: this.room, logger };
+    const deps = { accept: (socket: Socket) => server.accept(socket), balancers, tls, slots: this.slots, logger };
     const listener = new ClientListener({ hosts, port }, deps);
     const what = `port ${port} for ${protocol}${tls === undefined ? '' : ' with TLS'}`;
     const opened = await openPort(what, portOption(portName), listener);

@@ -49,7 +49,7 @@ export type OpenedStore = Result<DiskStore, string>;
 const RETRY_MS = 500;
 const IDLE_MS = 250;
 /** The interval between two checks of the free space. At full speed, a node writes some ten megabytes in it. */
-const ROOM_CHECK_MS = 100;
+const SPACE_CHECK_MS = 100;
 /** The number of checks after which a key-value store without room stops publishers. Usually, a file is deleted first, and the next write succeeds. */
 const FULL_CHECKS_MAX = 20;
 /** LevelDB writes its buffer to the disk in one piece, for which the journal may have to wait. */
@@ -60,7 +60,7 @@ interface DiskStoreParts {
   readonly journal: JournalDriver;
   readonly level: LevelStore;
   readonly unlock: Unlock;
-  readonly room: DiskSpace;
+  readonly space: DiskSpace;
   readonly groups: readonly RecoveredGroup[];
   readonly lost: readonly Location[];
   readonly isOffline: boolean;
@@ -79,10 +79,10 @@ export class DiskStore extends GroupStore {
     super({ ...parts, logger, failed });
     this.#parts = parts;
     this.#logger = logger;
-    this.#checkRoom();
+    this.#checkSpace();
     this.#timers = [
       clock.every(IDLE_MS, () => parts.journal.idle()),
-      clock.every(ROOM_CHECK_MS, () => this.#checkRoom()),
+      clock.every(SPACE_CHECK_MS, () => this.#checkSpace()),
     ];
   }
 
@@ -90,15 +90,15 @@ export class DiskStore extends GroupStore {
   static async open(options: DiskStoreOptions, { clock, logger, failed }: DiskStoreDependencies): Promise<OpenedStore> {
     const { freeBytesMin, isOffline = false, mendsTables = false } = options;
     let directory: DataDirectory;
-    let room: DiskSpace;
+    let space: DiskSpace;
     let unlock: Unlock | undefined;
     try {
       directory = DataDirectory.open(options.directory, options.id);
       const lock = await takeLock(lockOf(directory.path)).catch((error: Error) => error);
-      // `DiskSpace` may delete the reserve: a running node must keep it, but on a full disk the lock needs its room.
+      // `DiskSpace` may delete the reserve: a running node must keep it, but on a full disk the lock needs its space.
       if (typeof lock === 'function') unlock = lock;
       else if (isInUse(lock)) return levelRefusal(options.directory, lock);
-      room = new DiskSpace({ directory: directory.path, freeBytesMin, checkMs: ROOM_CHECK_MS }, clock);
+      space = new DiskSpace({ directory: directory.path, freeBytesMin, checkMs: SPACE_CHECK_MS }, clock);
     } catch (error) {
       await unlock?.();
       return { ok: false, error: unusableDirectory(options.directory, error as Error) };
@@ -111,7 +111,7 @@ export class DiskStore extends GroupStore {
         { directory: directory.level, isLeftover: directory.isNew, mendsTables, ...LEVEL },
         {
           failed,
-          room: isRetry => room.available(isRetry),
+          room: isRetry => space.available(isRetry),
           whyKept: () => whyKept(directory, options.self, journalDeps),
         },
       );
@@ -119,13 +119,13 @@ export class DiskStore extends GroupStore {
       for (const name of opened.mended) logger.error({}, `level/${name} was damaged; a copy is in ${name}.damaged`);
       level = opened.store;
     } catch (error) {
-      room.close();
+      space.close();
       await unlock?.();
       return levelRefusal(options.directory, error as Error);
     }
     const opened = await openJournal(directory, journalDeps);
     if (!opened.ok) {
-      room.close();
+      space.close();
       await level.close();
       await unlock();
       return opened;
@@ -136,7 +136,7 @@ export class DiskStore extends GroupStore {
     const { segments, tornBytes, damages } = report;
     logger.info({ segments, tornBytes, groups: groups.length }, 'journal recovered');
     if (damages.length > 0) logger.error({ places: damages.length }, `the journal is damaged: ${listed(damages)}`);
-    const parts = { directory, level, unlock, journal, room, groups, lost, isOffline };
+    const parts = { directory, level, unlock, journal, space, groups, lost, isOffline };
     return succeeded(new DiskStore(parts, { clock, logger, failed }));
   }
 
@@ -155,11 +155,11 @@ export class DiskStore extends GroupStore {
   }
 
   override get hasRoomForCopies(): boolean {
-    return !this.isShortOfSpace && this.#parts.room.hasRoomForCopies;
+    return !this.isShortOfSpace && this.#parts.space.hasRoomForCopies;
   }
 
   get isShortOfRoom(): boolean {
-    return this.isShortOfSpace || this.#parts.room.isTight;
+    return this.isShortOfSpace || this.#parts.space.isTight;
   }
 
   async saveFormation(bytes: Uint8Array): Promise<void> {
@@ -173,19 +173,19 @@ export class DiskStore extends GroupStore {
 
   async close(): Promise<void> {
     for (const cancel of this.#timers) cancel();
-    const { directory, room, journal, level, unlock } = this.#parts;
-    room.close();
+    const { directory, space, journal, level, unlock } = this.#parts;
+    space.close();
     await journal.close();
     await level.close();
     directory.noteOwner('stopped');
     await unlock();
   }
 
-  #checkRoom(): void {
-    const { room, journal, level } = this.#parts;
+  #checkSpace(): void {
+    const { space, journal, level } = this.#parts;
     this.#noteFull(level.isFull);
-    if (this.#isShort === room.isShort) return;
-    this.#isShort = room.isShort;
+    if (this.#isShort === space.isShort) return;
+    this.#isShort = space.isShort;
     journal.diskShort(this.#isShort);
   }
 

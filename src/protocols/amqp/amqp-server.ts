@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
-import { ClientConnections, type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
+import { ClientConnections, type OpenConnection, type ServerDeps, withoutSlot } from '../socket/client-connections.ts';
 import type { AskApi } from './channel-requests.ts';
 import { AmqpConnection, type ConnectionDeps } from './connection.ts';
 import { type AmqpLimits, checkLimits, DEFAULT_LIMITS } from './limits.ts';
@@ -21,7 +21,7 @@ const REFUSAL_TIMEOUT_MS = 2_000;
  */
 export function amqpServer(
   given: Partial<AmqpLimits>,
-  { room, certificateLogin, openNewer, ...others }: AmqpServerDeps,
+  { slots, certificateLogin, openNewer, ...others }: AmqpServerDeps,
 ): ClientConnections {
   const limits = { ...DEFAULT_LIMITS, ...given };
   const wrong = checkLimits(limits);
@@ -32,13 +32,13 @@ export function amqpServer(
     pool: new OutputPool(),
   };
   const refusing: ConnectionDeps = {
-    ...withoutRoom(deps, room.refusal),
+    ...withoutSlot(deps, slots.refusal),
     limits: { ...limits, handshakeTimeoutMs: REFUSAL_TIMEOUT_MS, closeTimeoutMs: REFUSAL_TIMEOUT_MS },
   };
-  const open: OpenConnection = (stream, peer, hasRoom, onGone) =>
-    new AmqpConnection(stream, peer, hasRoom ? deps : refusing, onGone);
+  const open: OpenConnection = (stream, peer, hasSlot, onGone) =>
+    new AmqpConnection(stream, peer, hasSlot ? deps : refusing, onGone);
   return new ClientConnections(
-    { room, certificateLogin, logger: others.logger },
+    { slots, certificateLogin, logger: others.logger },
     openNewer === undefined ? open : choosing({ ...others, limits }, open, openNewer),
   );
 }
@@ -50,7 +50,7 @@ const choosing =
     open: OpenConnection,
     openNewer: OpenConnection,
   ): OpenConnection =>
-  (stream, peer, hasRoom, onGone) =>
+  (stream, peer, hasSlot, onGone) =>
     new ProtocolChoice(
       stream,
       {
@@ -58,6 +58,6 @@ const choosing =
         timeoutMs: limits.handshakeTimeoutMs,
         late: () => logger.warn({ connection: peer.address }, 'connection ended: handshake timeout'),
       },
-      isNewer => (isNewer ? openNewer : open)(stream, peer, hasRoom, onGone),
+      isNewer => (isNewer ? openNewer : open)(stream, peer, hasSlot, onGone),
       onGone,
     );

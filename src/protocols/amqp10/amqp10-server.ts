@@ -1,6 +1,6 @@
 import type { Management } from '../../admin/management.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
-import { type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
+import { type OpenConnection, type ServerDeps, withoutSlot } from '../socket/client-connections.ts';
 import { Amqp10Connection, type ConnectionDeps } from './connection.ts';
 import { type Amqp10Limits, DEFAULT_LIMITS } from './limits.ts';
 
@@ -29,6 +29,6 @@ export function amqp10Connections(
     limits: { ...DEFAULT_LIMITS, ...limits },
     pool: new OutputPool(),
   };
-  return (stream, peer, hasRoom, onGone) =>
-    new Amqp10Connection(stream, peer, hasRoom ? deps : withoutRoom(deps, refusal()), onGone);
+  return (stream, peer, hasSlot, onGone) =>
+    new Amqp10Connection(stream, peer, hasSlot ? deps : withoutSlot(deps, refusal()), onGone);
 }

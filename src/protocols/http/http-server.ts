@@ -61,7 +61,7 @@ interface HttpServerDeps extends ApiDependencies {
   /** Returns the user in the certificate of a socket. Undefined if clients cannot show one. */
   readonly certificateLogin?: (socket: Socket) => CertificateLogin;
   /** Requests that wait take places among the clients of all protocols. */
-  readonly room: ConnectionSlots;
+  readonly slots: ConnectionSlots;
   /** A path below which everything answers, too. Empty for none. */
   readonly pathPrefix: string;
   /** The program `rabbitmqadmin`, which scripts download from RabbitMQ's nodes. */
@@ -84,7 +84,7 @@ export class HttpServer {
   constructor(deps: HttpServerDeps) {
     this.#deps = deps;
     this.api = new Api(deps);
-    this.#connections = new HttpConnections(CONNECTIONS_MAX, deps.room);
+    this.#connections = new HttpConnections(CONNECTIONS_MAX, deps.slots);
     this.#stopSorting = deps.clock.every(SORT_MS, () => {
       void deps.management()?.sortedQueues.all(this.api.share.begin());
     });

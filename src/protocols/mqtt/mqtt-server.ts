@@ -4,7 +4,7 @@ import { LOGIN_DEFAULTS, type LoginDefaults } from '../../broker/port/login-defa
 import { OutputPool } from '../../lib/memory-pool.ts';
 import { randomId } from '../../lib/random-id.ts';
 import { PublishNumbers } from '../../message/publish-numbers.ts';
-import { ClientConnections, type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
+import { ClientConnections, type OpenConnection, type ServerDeps, withoutSlot } from '../socket/client-connections.ts';
 import type { ClientStream } from '../socket/client-socket.ts';
 import { type ConnectionDeps, MqttConnection } from './connection.ts';
 import { DEFAULT_LIMITS, type MqttLimits } from './limits.ts';
@@ -34,7 +34,7 @@ export class MqttServer {
   readonly #wills = new Map<string, Wills>();
 
   constructor(options: MqttServerOptions, deps: MqttServerDeps) {
-    const { room, certificateLogin, ...others } = deps;
+    const { slots, certificateLogin, ...others } = deps;
     const { exchange, login = LOGIN_DEFAULTS } = options;
     const limits = { ...DEFAULT_LIMITS, ...options.limits };
     const nowSeconds = (): number => Math.floor(deps.clock.wallMs() / 1000);
@@ -56,9 +56,9 @@ export class MqttServer {
     const traffic = new MqttTraffic();
     const { version } = broker.serverInfo;
     const clients = (): number => this.#connections.size;
-    const open: OpenConnection = (stream, peer, hasRoom, onGone) =>
-      new MqttConnection(stream, peer, hasRoom ? this.#deps : withoutRoom(this.#deps, room.refusal), onGone);
-    this.#connections = new ClientConnections({ room, certificateLogin, logger: others.logger }, open);
+    const open: OpenConnection = (stream, peer, hasSlot, onGone) =>
+      new MqttConnection(stream, peer, hasSlot ? this.#deps : withoutSlot(this.#deps, slots.refusal), onGone);
+    this.#connections = new ClientConnections({ slots, certificateLogin, logger: others.logger }, open);
     this.#deps = {
       ...others,
       exchange,

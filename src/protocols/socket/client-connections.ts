@@ -22,7 +22,7 @@ export interface Peer {
 }
 
 export interface ClientConnectionsDeps {
-  readonly room: ConnectionSlots;
+  readonly slots: ConnectionSlots;
   readonly logger: Logger;
   /** The login that a client's certificate proves. Absent if clients cannot send certificates. */
   readonly certificateLogin?: ((socket: Socket) => CertificateLogin) | undefined;
@@ -32,12 +32,12 @@ export interface ClientConnectionsDeps {
 export interface ServerDeps extends ClientConnectionsDeps {
   readonly broker: Broker;
   readonly clock: Clock;
-  /** Undefined: large messages do not wait for room. */
+  /** Undefined: large messages do not wait for memory. */
   readonly uploads?: UploadBudget | undefined;
 }
 
 /** Returns the dependencies of a connection beyond the maximum. It logs nothing, because `ConnectionSlots` has one line for all of them. */
-export const withoutRoom = <Deps extends Pick<ServerDeps, 'broker' | 'logger'>>(deps: Deps, refusal: string): Deps => ({
+export const withoutSlot = <Deps extends Pick<ServerDeps, 'broker' | 'logger'>>(deps: Deps, refusal: string): Deps => ({
   ...deps,
   broker: new FullBroker(deps.broker.serverInfo, refusal),
   logger: { info() {}, warn() {}, error() {} },
@@ -49,7 +49,7 @@ export const withoutRoom = <Deps extends Pick<ServerDeps, 'broker' | 'logger'>>(
 export type OpenConnection = (
   stream: ClientStream,
   peer: Peer,
-  hasRoom: boolean,
+  hasSlot: boolean,
   onGone: () => void,
 ) => ClientConnection;
 
@@ -90,20 +90,20 @@ export class ClientConnections {
 
   /** `socket` is the one below the stream. */
   acceptStream(stream: ClientStream, socket: Socket): void {
-    const { room, certificateLogin } = this.#deps;
-    const hasRoom = room.enter();
-    if (!hasRoom && this.#refusals >= REFUSALS_MAX) {
+    const { slots, certificateLogin } = this.#deps;
+    const hasSlot = slots.enter();
+    if (!hasSlot && this.#refusals >= REFUSALS_MAX) {
       stream.destroy();
       return;
     }
-    if (!hasRoom) this.#refusals++;
+    if (!hasSlot) this.#refusals++;
     const peer = {
       address: `${socket.remoteAddress}:${socket.remotePort}`,
       certificate: certificateLogin?.(socket),
       link: linkOf(socket),
     };
-    const connection = this.#open(stream, peer, hasRoom, () => {
-      if (hasRoom) room.leave();
+    const connection = this.#open(stream, peer, hasSlot, () => {
+      if (hasSlot) slots.leave();
       else this.#refusals--;
       this.#connections.delete(connection);
       if (this.#connections.size === 0) this.#onIdle?.();

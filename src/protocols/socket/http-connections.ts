@@ -11,7 +11,7 @@ const QUEUED_BYTES_MAX = 16 * 1024;
  */
 export class HttpConnections {
   readonly #max: number;
-  readonly #room: ConnectionSlots | undefined;
+  readonly #slots: ConnectionSlots | undefined;
   readonly #busy = new Set<Socket>();
   /** Idle connections that have had a request. The one that was idle longest comes first. */
   readonly #idle = new Set<Socket>();
@@ -25,10 +25,10 @@ export class HttpConnections {
   readonly #turns = new Map<Socket, () => void>();
   #onEmpty: (() => void) | undefined;
 
-  /** Without `room`, there are never more than `max` connections. */
-  constructor(max: number, room?: ConnectionSlots) {
+  /** Without `slots`, there are never more than `max` connections. */
+  constructor(max: number, slots?: ConnectionSlots) {
     this.#max = max;
-    this.#room = room;
+    this.#slots = slots;
   }
 
   accept(socket: Socket): void {
@@ -52,9 +52,9 @@ export class HttpConnections {
     return true;
   }
 
-  /** Lets a new connection wait for its turn, or closes it if the node has no room. */
+  /** Lets a new connection wait for its turn, or closes it if the node has no free slot. */
   #queue(socket: Socket): void {
-    if (this.#room?.enterToWait() !== true) {
+    if (this.#slots?.enterToWait() !== true) {
       socket.destroy();
       return;
     }
@@ -103,7 +103,7 @@ export class HttpConnections {
   /** Called before a request waits for long. Returns false if the node has no place for its connection. */
   park(socket: Socket): boolean {
     if (this.#parked.has(socket)) return true;
-    if (!this.#busy.has(socket) || this.#room?.enterToWait() !== true) return false;
+    if (!this.#busy.has(socket) || this.#slots?.enterToWait() !== true) return false;
     this.#busy.delete(socket);
     this.#parked.add(socket);
     this.#giveTurns();
@@ -111,7 +111,7 @@ export class HttpConnections {
   }
 
   #leaveRoom(socket: Socket): void {
-    if (this.#parked.delete(socket) || this.#queued.delete(socket)) this.#room!.leave();
+    if (this.#parked.delete(socket) || this.#queued.delete(socket)) this.#slots!.leave();
   }
 
   /** Waits for requests in progress, and resolves when their connections are closed. */

@@ -1,6 +1,6 @@
 import { LOGIN_DEFAULTS, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
-import { ClientConnections, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
+import { ClientConnections, type ServerDeps, withoutSlot } from '../socket/client-connections.ts';
 import { type ConnectionDeps, StompConnection } from './connection.ts';
 import { DEFAULT_LIMITS, type StompLimits } from './limits.ts';
 
@@ -17,7 +17,7 @@ export interface StompServerOptions {
 /** Returns the server for STOMP clients. */
 export function stompServer(
   { trailingLineFeed, login = LOGIN_DEFAULTS, isNackRequeued = true, limits }: StompServerOptions,
-  { room, certificateLogin, ...others }: ServerDeps,
+  { slots, certificateLogin, ...others }: ServerDeps,
 ): ClientConnections {
   const deps: ConnectionDeps = {
     ...others,
@@ -27,9 +27,9 @@ export function stompServer(
     isNackRequeued,
     pool: new OutputPool(),
   };
-  const refusing = withoutRoom(deps, room.refusal);
+  const refusing = withoutSlot(deps, slots.refusal);
   return new ClientConnections(
-    { room, certificateLogin, logger: others.logger },
-    (stream, peer, hasRoom, onGone) => new StompConnection(stream, peer, hasRoom ? deps : refusing, onGone),
+    { slots, certificateLogin, logger: others.logger },
+    (stream, peer, hasSlot, onGone) => new StompConnection(stream, peer, hasSlot ? deps : refusing, onGone),
   );
 }

@@ -1,6 +1,6 @@
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
-import { ClientConnections, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
+import { ClientConnections, type ServerDeps, withoutSlot } from '../socket/client-connections.ts';
 import { type ConnectionDeps, StreamConnection, type StreamLimits } from './connection.ts';
 import { ConsumerGroups } from './consumer-groups.ts';
 
@@ -9,7 +9,7 @@ const FIXED_LIMITS = { connectTimeoutMs: 10_000, closeTimeoutMs: 5_000, outputBy
 /** Returns the server for clients of RabbitMQ's stream protocol. */
 export function streamServer(
   { limits, ...options }: Pick<ConnectionDeps, 'advertised' | 'filtersChunks'> & { readonly limits: StreamLimits },
-  { room, certificateLogin, ...others }: ServerDeps & { readonly broker: InternalBroker },
+  { slots, certificateLogin, ...others }: ServerDeps & { readonly broker: InternalBroker },
 ): ClientConnections {
   const deps: ConnectionDeps = {
     ...others,
@@ -18,9 +18,9 @@ export function streamServer(
     groups: new ConsumerGroups(others.broker, others.clock),
     pool: new OutputPool(),
   };
-  const refusing = withoutRoom(deps, room.refusal);
+  const refusing = withoutSlot(deps, slots.refusal);
   return new ClientConnections(
-    { room, certificateLogin, logger: others.logger },
-    (stream, peer, hasRoom, onGone) => new StreamConnection(stream, peer, hasRoom ? deps : refusing, onGone),
+    { slots, certificateLogin, logger: others.logger },
+    (stream, peer, hasSlot, onGone) => new StreamConnection(stream, peer, hasSlot ? deps : refusing, onGone),
   );
 }

@@ -24,7 +24,7 @@ export interface StreamServer {
 
 export interface WebSocketServerDeps {
   readonly clock: Pick<Clock, 'after'>;
-  readonly room: ConnectionSlots;
+  readonly slots: ConnectionSlots;
 }
 
 /** The time until the request for the upgrade is complete. */
@@ -59,8 +59,8 @@ export class WebSocketServer {
   }
 
   accept(socket: Socket): void {
-    const { clock, room } = this.#deps;
-    if (!room.enter()) {
+    const { clock, slots } = this.#deps;
+    if (!slots.enter()) {
       socket.destroy();
       return;
     }
@@ -68,7 +68,7 @@ export class WebSocketServer {
     const leave = (): void => {
       if (!this.#callers.delete(socket)) return;
       cancel();
-      room.leave();
+      slots.leave();
     };
     this.#callers.set(socket, leave);
     socket.once('close', leave);

@@ -88,7 +88,7 @@ export class EndPage extends IdPage {
     };
   }
 
-  /** Describes the id that was appended last. Before version 74, texts without room are lost. */
+  /** Describes the id that was appended last. Before version 74, texts that do not fit are lost. */
   describe(ended: Ended, version: number): void {
     const slot = this.count - 1;
     if (slot === this.#ends.length) this.#widen();

@@ -26,7 +26,7 @@ class SharedTexts {
     return number;
   }
 
-  /** Whether a message has this text, or less than half of the room is in use. */
+  /** Whether a message has this text, or less than half of the capacity is in use. */
   hasSpareCapacityFor(text: string): boolean {
     const number = this.#numbers.get(text);
     return this.#used < FAILURE_TEXTS_MAX / 2 || (number !== undefined && this.#uses[number - 1]! > 0);

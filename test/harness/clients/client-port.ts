@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { ClientListener } from '../../../src/node/listeners/client-listener.ts';
-import { connectionRoom } from './connection-slots.ts';
+import { connectionSlots } from './connection-slots.ts';
 
 /** Opens a port for clients of this server, until the test is over. */
 export async function listen(
@@ -10,7 +10,7 @@ export async function listen(
 ): Promise<number> {
   const logger = { info() {}, warn() {}, error() {} };
   const accept = (socket: Socket): void => server.accept(socket);
-  const listener = new ClientListener({ hosts, port: 0 }, { accept, tls: undefined, room: connectionRoom(), logger });
+  const listener = new ClientListener({ hosts, port: 0 }, { accept, tls: undefined, slots: connectionSlots(), logger });
   const port = await listener.listen();
   onTestFinished(() => listener.close());
   return port;

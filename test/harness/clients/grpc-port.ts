@@ -6,7 +6,7 @@ import { GrpcServer } from '../../../src/protocols/grpc/grpc-server.ts';
 import type { UploadBudget } from '../../../src/protocols/socket/upload-budget.ts';
 import { MemoryBroker } from '../broker/memory-broker.ts';
 import { listen } from './client-port.ts';
-import { connectionRoom } from './connection-slots.ts';
+import { connectionSlots } from './connection-slots.ts';
 import { GrpcTestClient, loginMetadata, type StreamCall } from './grpc-client.ts';
 import { operatorApi } from './operator-api.ts';
 import { propertyCodec } from './property-codec.ts';
@@ -32,7 +32,7 @@ export class GrpcPort {
     });
   }
 
-  async start(room = connectionRoom()): Promise<void> {
+  async start(slots = connectionSlots()): Promise<void> {
     const broker = new MemoryBroker();
     this.broker = broker;
     this.server = new GrpcServer(
@@ -42,7 +42,7 @@ export class GrpcPort {
         clock: this.#clock,
         logger,
         propertyCodec,
-        room,
+        slots,
         uploads: this.#uploads,
         status: { status: async () => undefined },
         management: () => undefined,

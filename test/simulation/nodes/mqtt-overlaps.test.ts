@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { MqttServer } from '../../../src/protocols/mqtt/mqtt-server.ts';
 import { sessionName } from '../../../src/protocols/mqtt/subscriptions/session-queue.ts';
-import { connectionRoom } from '../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../harness/clients/connection-slots.ts';
 import { CONNECT } from '../../harness/clients/mqtt-client.ts';
 import { seeds } from '../../harness/runs.ts';
 import { ShellCluster } from './shell-cluster.ts';
@@ -57,7 +57,7 @@ async function scene(seed: number, version: 4 | 5, expirySeconds?: number) {
     .running()
     .map(
       ({ broker, clock }) =>
-        new MqttServer({ exchange: 'amq.topic' }, { broker, clock, logger, room: connectionRoom() }),
+        new MqttServer({ exchange: 'amq.topic' }, { broker, clock, logger, slots: connectionSlots() }),
     );
   const connect = async (): Promise<Till> => {
     const till = new Till(servers[0]!, version, expirySeconds);

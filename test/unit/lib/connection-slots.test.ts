@@ -6,37 +6,37 @@ it('accepts a limited number, more of some kinds, and logs refusals in one line 
   const lines: object[] = [];
   const clock = new ManualClock();
   const logger = { info() {}, warn: (fields: object, text: string) => lines.push({ ...fields, text }), error() {} };
-  const room = new ConnectionSlots({ connectionsMax: 2, advice: 'raise it' }, { clock, logger });
-  expect([room.enter(), room.enter(), room.enter(), room.enter(1), room.enter(1)]).toEqual([
+  const slots = new ConnectionSlots({ connectionsMax: 2, advice: 'raise it' }, { clock, logger });
+  expect([slots.enter(), slots.enter(), slots.enter(), slots.enter(1), slots.enter(1)]).toEqual([
     ...[true, true, false, true, false],
   ]);
   clock.advance(59_000);
-  for (let i = 0; i < 10; i++) expect(room.enter()).toBe(false);
+  for (let i = 0; i < 10; i++) expect(slots.enter()).toBe(false);
   clock.advance(1_000);
-  expect(room.enter()).toBe(false);
+  expect(slots.enter()).toBe(false);
   const text = 'client connections are refused: raise it';
   expect(lines).toEqual([
     { connectionsMax: 2, refused: 1, text },
     { connectionsMax: 2, refused: 12, text },
   ]);
-  room.leave();
-  room.leave();
-  expect([room.enter(), room.enter()]).toEqual([true, false]);
+  slots.leave();
+  slots.leave();
+  expect([slots.enter(), slots.enter()]).toEqual([true, false]);
 });
 
 it('names its limit until no client has been refused for a minute', () => {
   const clock = new ManualClock();
   const logger = { info() {}, warn() {}, error() {} };
-  const room = new ConnectionSlots({ connectionsMax: 1, advice: 'raise it' }, { clock, logger });
-  room.enter();
-  expect(room.reachedLimit).toBeUndefined();
-  room.enter();
-  expect(room.reachedLimit).toBe('raise it');
+  const slots = new ConnectionSlots({ connectionsMax: 1, advice: 'raise it' }, { clock, logger });
+  slots.enter();
+  expect(slots.reachedLimit).toBeUndefined();
+  slots.enter();
+  expect(slots.reachedLimit).toBe('raise it');
   clock.advance(30_000);
-  room.countRefusal();
-  room.leave();
+  slots.countRefusal();
+  slots.leave();
   clock.advance(59_000);
-  expect(room.reachedLimit).toBe('raise it');
+  expect(slots.reachedLimit).toBe('raise it');
   clock.advance(1_000);
-  expect(room.reachedLimit).toBeUndefined();
+  expect(slots.reachedLimit).toBeUndefined();
 });

@@ -27,7 +27,7 @@ import type { UnsettledDeliveries, UnsettledDelivery } from './unsettled-deliver
  * graceful shutdown, because the consumer is cancelled first.
  */
 const LINK_FAILED = { reason: 'the link ended with an error' };
-const NO_ROOM = fault(
+const NO_CAPACITY = fault(
   'amqp:resource-limit-exceeded',
   'the annotations of a message are not stored: too many messages of its shard have annotations or progress',
 );
@@ -143,7 +143,7 @@ export class OutgoingLink implements Link {
       return;
     }
     const result = this.#host.broker.publish(publish, end => {
-      if (isRefusal(end) && !this.#isClosing) this.#host.detach(handle, NO_ROOM);
+      if (isRefusal(end) && !this.#isClosing) this.#host.detach(handle, NO_CAPACITY);
     });
     if (typeof result !== 'string') this.#host.detach(handle, fromBrokerError(result));
   }

@@ -8,7 +8,7 @@ import { badRequest, Refusal, unavailable } from './refusal.ts';
 /** Kinds of bodies with their own limit. One without a login has room for a token; messages have RabbitMQ's limit; definitions are parsed while they arrive. */
 export type BodyKind = 'anonymous' | 'message' | 'definitions';
 const BYTES_MAX = { anonymous: 128 * 1024, request: 1_000_000, message: 20_000_000, definitions: 50_000_000 } as const;
-/** A payload of this size fits into a body in base64, with room for the other fields. */
+/** A payload of this size fits into a body in base64, with space for the other fields. */
 export const PAYLOAD_BYTES_MAX = 0.7 * BYTES_MAX.message;
 /** The maximum size of all bodies whose requests are not answered yet. */
 const BODIES_BYTES_MAX = 60_000_000;

@@ -6,7 +6,7 @@ import { continuesWork } from './continued-work.ts';
 import { idOf, isKeyed } from './deduplication.ts';
 
 /**
- * A queue forgets no id to make room. It refuses new ones while a replica lacks the memory (`cluster/node-session/id-capacity.ts`), or while it
+ * A queue forgets no id to free memory. It refuses new ones while a replica lacks the memory (`cluster/node-session/id-capacity.ts`), or while it
  * has as many as a window can hold. A refusal ends by itself, so a node that is gone holds up nothing.
  */
 

@@ -21,14 +21,14 @@ export function allowSurplus(state: ShardState, queue: QueueState): void {
   if (messages + bytes > 0) Object.assign(state.totalsOf(queue), { surplus: messages, surplusBytes: bytes });
 }
 
-/** Called when a queue with a shared limit has stored a message. The permit comes later, so it keeps one for each consumer with room. */
+/** Called when a queue with a shared limit has stored a message. The permit comes later, so it keeps one for each consumer with free capacity. */
 export function keepForPermit(state: ShardState, queue: QueueState): void {
   const { config, consumers } = queue;
   if (config.length === undefined || queue.isStream || state.version < VERSIONS.v71) return;
   let [free, seen] = [0, 0];
-  for (const { room } of consumers?.values() ?? []) {
+  for (const { capacity } of consumers?.values() ?? []) {
     if (++seen > CREDIT_SEARCH_MAX) break;
-    if (room > 0) free++;
+    if (capacity > 0) free++;
   }
   if (countedMessages(queue, config.length) <= free) allowSurplus(state, queue);
 }

@@ -125,7 +125,7 @@ function checkout(state: ShardState, queue: QueueState): boolean {
       return wait !== 'left-over';
     }
   }
-  // Without room for dead letters, an expired message at the head must wait.
+  // Without capacity for dead letters, an expired message at the head must wait.
   return queue.messages.ready === 0 || !mayExpire(queue);
 }
 

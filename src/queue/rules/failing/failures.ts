@@ -58,7 +58,7 @@ export function storeFailure(
   state.hash.mix(numbers.reason ^ numbers.worker);
 }
 
-/** A reason keeps its numbers if it is short and the queue has few reasons. The remaining room is left for reasons without numbers. */
+/** A reason keeps its numbers if it is short and the queue has few reasons. The remaining capacity is left for reasons without numbers. */
 function sharedReason({ version }: ShardState, { reasons }: QueueFailures, reason: string): string {
   if (
     version >= VERSIONS.v2_0_0 &&
@@ -81,7 +81,7 @@ function lastFailure(queue: QueueState, { storage }: ReferenceChunk, i: number):
   };
 }
 
-/** Like `lastFailure`. A queue has room for few texts, so the others, and the numbers that a reason has lost, come from the failed attempts of a tracked job. */
+/** Like `lastFailure`. A queue has capacity for few texts, so the others, and the numbers that a reason has lost, come from the failed attempts of a tracked job. */
 export function lastAttempt(
   state: ShardState,
   queue: QueueState,

@@ -128,7 +128,7 @@ function afterRemoval(state: ShardState, queue: QueueState, chunk: ReferenceChun
 const losesNoDeadLetter = ({ deadLetter, failedTarget }: QueueConfig): boolean =>
   (deadLetter ?? failedTarget)?.atMostOnce === false;
 
-/** Whether the room for dead letters is used up, and the queue may lose none. New messages could become further ones. */
+/** Whether the capacity for dead letters is used up, and the queue may lose none. New messages could become further ones. */
 export const isFullOfDeadLetters = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
   losesNoDeadLetter(config) && deadLetters?.isFull(state) === true;
 

@@ -106,16 +106,16 @@ export function updateOffers(state: ShardState, queue: QueueState, turn: Message
   const turns = queue.turns!;
   for (;;) {
     const { offered } = turn;
-    const room = turns.freeSlotsOf(turn);
+    const freeSlots = turns.freeSlotsOf(turn);
     const next = turns.nextOf(turn);
     const last = offered.at(-1) ?? -1;
-    if (offered.length > room || (offered.length === room && next < last)) {
+    if (offered.length > freeSlots || (offered.length === freeSlots && next < last)) {
       reached('shard.group-turn-taken-back');
       withdraw(turn, last);
       turns.putBehind(turn, last);
       setReadyTime(state, queue, last, NEVER);
     } else {
-      if (offered.length === room || !turns.isOpen(turn, next)) return;
+      if (offered.length === freeSlots || !turns.isOpen(turn, next)) return;
       turns.offer(turn, next);
       setReadyTime(state, queue, next, queue.pace?.pauseEndMs(turn.messageGroup) ?? 0);
     }

@@ -2,7 +2,7 @@ import { connect, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { ClientListener } from '../../../../src/node/listeners/client-listener.ts';
 import { listenAddresses } from '../../../../src/node/listeners/listen-addresses.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { freePort } from '../../../harness/nodes/free-port.ts';
 import { valueOrError } from '../../../harness/results.ts';
 
@@ -63,7 +63,7 @@ it('opens a port at every address that is free, or at none if the first is not',
   const listener = () =>
     new ClientListener(
       { hosts, port },
-      { accept: socket => socket.end('welcome'), tls: undefined, room: connectionRoom(), logger },
+      { accept: socket => socket.end('welcome'), tls: undefined, slots: connectionSlots(), logger },
     );
   const taken = createServer();
   await new Promise<void>(resolve => taken.listen(port, '127.0.0.1', resolve));

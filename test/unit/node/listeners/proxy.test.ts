@@ -9,7 +9,7 @@ import { clientBehind, ProxyAcceptor } from '../../../../src/node/listeners/prox
 import { readProxyHeader } from '../../../../src/node/listeners/proxy-header.ts';
 import { TlsAcceptor } from '../../../../src/node/tls/acceptor.ts';
 import { TlsIdentity } from '../../../../src/node/tls/identity.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
 import { valueOrError } from '../../../harness/results.ts';
 
@@ -85,7 +85,7 @@ async function listen(balancers: readonly string[], { hasTls = false, isRequired
       accept,
       balancers: new ProxyAcceptor({ balancers: addressList(balancers)!, isRequired }, { clock, logger }),
       tls: hasTls ? new TlsAcceptor({ certificates: 'none' }, { identity, logger }) : undefined,
-      room: connectionRoom(),
+      slots: connectionSlots(),
       logger,
     },
   );

@@ -10,7 +10,7 @@ import { REFUSALS_MAX } from '../../../../src/protocols/socket/client-connection
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { contentBytes, joined, methodBytes, type Received, readAll } from '../../../harness/clients/amqp-client.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
 /** Sockets are real, time is not. */
@@ -32,7 +32,7 @@ async function start(limits: Partial<AmqpLimits> = {}, connectionsMax?: number):
     broker,
     clock,
     logger,
-    room: connectionRoom(connectionsMax, text => warnings.push(text)),
+    slots: connectionSlots(connectionsMax, text => warnings.push(text)),
   });
   port = await listen(server);
 }

@@ -13,7 +13,7 @@ import { saslOutcome } from '../../../../src/protocols/amqp10/login.ts';
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { framesOf, greeting } from '../../../harness/clients/amqp10-frames.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { RheaClient } from '../../../harness/clients/rhea-client.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
@@ -36,8 +36,8 @@ async function serve(
     { broker, clock, logger, management: () => undefined, refusal: () => 'the node is full' },
   );
   const certificateLogin = () => certificate;
-  const room = connectionRoom(places);
-  const server = amqpServer({}, { broker, clock, logger, room, certificateLogin, openNewer });
+  const slots = connectionSlots(places);
+  const server = amqpServer({}, { broker, clock, logger, slots, certificateLogin, openNewer });
   onTestFinished(() => server.close());
   return listen(server);
 }

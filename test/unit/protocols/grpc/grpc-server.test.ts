@@ -2,7 +2,7 @@ import { Client, credentials, status } from '@grpc/grpc-js';
 import { describe, expect, it } from 'vitest';
 import { OPERATOR_CONNECTIONS } from '../../../../src/protocols/grpc/grpc-server.ts';
 import { invalidArgument, toServiceError } from '../../../../src/protocols/grpc/status.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { errorInfoOf, loginMetadata } from '../../../harness/clients/grpc-client.ts';
 import { consuming, GrpcPort, message } from '../../../harness/clients/grpc-port.ts';
 
@@ -99,7 +99,7 @@ describe('the server', () => {
   it('turns clients away when there is no room, so that they go on to the next node, but not the first operators', async () => {
     const free = grpc.server;
     const freePort = grpc.port;
-    await grpc.start(connectionRoom(0));
+    await grpc.start(connectionSlots(0));
     const health = async (target: string): Promise<Client> => {
       const client = new Client(target, credentials.createInsecure(), { 'grpc.use_local_subchannel_pool': 1 });
       sockets.push(client);

@@ -14,7 +14,7 @@ import { SystemClock } from '../../../../src/lib/clock.ts';
 import { GrpcServer } from '../../../../src/protocols/grpc/grpc-server.ts';
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { operatorApi } from '../../../harness/clients/operator-api.ts';
 import { propertyCodec } from '../../../harness/clients/property-codec.ts';
 import { GUEST } from '../../../harness/clients/raw-grpc.ts';
@@ -30,7 +30,7 @@ beforeEach(async () => {
     clock: new SystemClock(),
     logger,
     propertyCodec,
-    room: connectionRoom(),
+    slots: connectionSlots(),
     status: { status: async () => undefined },
     management: () => undefined,
     api: operatorApi(broker),

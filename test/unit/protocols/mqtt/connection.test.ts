@@ -3,7 +3,7 @@ import { beforeEach, expect, it } from 'vitest';
 import { MqttServer } from '../../../../src/protocols/mqtt/mqtt-server.ts';
 import { begin, Client, clock, gateway, service } from '../../../harness/broker/session-client.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { RawMqttClient } from '../../../harness/clients/mqtt-client.ts';
 
 const BYTES_MAX = 1_000;
@@ -26,7 +26,7 @@ beforeEach(async () => {
       broker: service,
       clock,
       logger: { info() {}, warn: (_, text) => warnings.push(text), error() {} },
-      room: connectionRoom(),
+      slots: connectionSlots(),
     },
   );
   port = await listen(server);

@@ -6,7 +6,7 @@ import { MqttServer } from '../../../../src/protocols/mqtt/mqtt-server.ts';
 import { REFUSALS_MAX } from '../../../../src/protocols/socket/client-connections.ts';
 import { stompServer } from '../../../../src/protocols/stomp/stomp-server.ts';
 import { SERVER_INFO } from '../../../harness/broker/session-client.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { CONNECT, RawMqttClient } from '../../../harness/clients/mqtt-client.ts';
 import { RawStompClient } from '../../../harness/clients/stomp-client.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
@@ -17,7 +17,7 @@ const deps = {
   broker: new FullBroker(SERVER_INFO, ''),
   clock: new ManualClock(),
   logger: { info() {}, warn: (_: object, text: string) => void warned.push(text), error() {} },
-  room: connectionRoom(0),
+  slots: connectionSlots(0),
 };
 let listener: Server;
 let server: { accept(socket: Socket): void; close(): Promise<void> };

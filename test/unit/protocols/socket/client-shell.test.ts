@@ -7,12 +7,12 @@ import { MqttServer } from '../../../../src/protocols/mqtt/mqtt-server.ts';
 import { stompServer } from '../../../../src/protocols/stomp/stomp-server.ts';
 import { begin, Client, clock, gateway, service } from '../../../harness/broker/session-client.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { CONNECT, RawMqttClient } from '../../../harness/clients/mqtt-client.ts';
 import { RawStompClient } from '../../../harness/clients/stomp-client.ts';
 
 const logger = { info() {}, warn() {}, error() {} };
-const deps = () => ({ broker: service, clock, logger, room: connectionRoom() });
+const deps = () => ({ broker: service, clock, logger, slots: connectionSlots() });
 
 /** The only queue of the topic `door` is deleted, and this node still has its binding. */
 beforeEach(async () => {

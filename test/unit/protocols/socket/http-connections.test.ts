@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { expect, it } from 'vitest';
 import { HttpConnections } from '../../../../src/protocols/socket/http-connections.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 
 const MAX = 4;
 
@@ -25,8 +25,8 @@ function busy(connections: HttpConnections, count: number): Socket[] {
 const closed = (one: Socket) => new Promise(resolve => one.once('close', resolve));
 
 it('gives connections whose requests wait places among other clients', async () => {
-  const room = connectionRoom(16);
-  const connections = new HttpConnections(MAX, room);
+  const slots = connectionSlots(16);
+  const connections = new HttpConnections(MAX, slots);
   const waiting: Socket[] = [];
   for (let round = 0; round < 5; round++) {
     const sockets = busy(connections, MAX);
@@ -36,7 +36,7 @@ it('gives connections whose requests wait places among other clients', async () 
   }
   // An eighth of the places stays free.
   expect(waiting).toHaveLength(14);
-  expect([room.enter(), room.enter(), room.enter()]).toEqual([true, true, false]);
+  expect([slots.enter(), slots.enter(), slots.enter()]).toEqual([true, true, false]);
   const [further] = busy(connections, MAX);
   expect(further!.destroyed).toBe(false);
   expect(busy(connections, 1)[0]!.destroyed).toBe(true);
@@ -47,12 +47,12 @@ it('gives connections whose requests wait places among other clients', async () 
   const gone = closed(waiting[1]!);
   waiting[1]!.destroy();
   await gone;
-  expect([room.enter(), room.enter(), room.enter()]).toEqual([true, true, false]);
+  expect([slots.enter(), slots.enter(), slots.enter()]).toEqual([true, true, false]);
 });
 
 it('lets new connections wait for their turn, whether they send their requests at once or later', async () => {
-  const room = connectionRoom(16);
-  const connections = new HttpConnections(MAX, room);
+  const slots = connectionSlots(16);
+  const connections = new HttpConnections(MAX, slots);
   const sockets = Array.from({ length: MAX + 14 }, socket);
   for (const one of sockets) connections.accept(one);
   const begun: Socket[] = [];
@@ -63,11 +63,11 @@ it('lets new connections wait for their turn, whether they send their requests a
     expect(begun[ended]!.destroyed).toBe(false);
     connections.ended(begun[ended]!);
   }
-  expect(Array.from({ length: 17 }, () => room.enter()).filter(Boolean)).toHaveLength(16);
+  expect(Array.from({ length: 17 }, () => slots.enter()).filter(Boolean)).toHaveLength(16);
 });
 
 it('closes a connection that sends much while it waits for its turn', async () => {
-  const connections = new HttpConnections(MAX, connectionRoom(16));
+  const connections = new HttpConnections(MAX, connectionSlots(16));
   const [short, long] = busy(connections, MAX + 2).slice(MAX);
   Object.assign(short!, { bytesRead: 1_000 }).push('x');
   Object.assign(long!, { bytesRead: 20_000 }).push('x');
@@ -76,7 +76,7 @@ it('closes a connection that sends much while it waits for its turn', async () =
 });
 
 it('waits for them when it closes', async () => {
-  const connections = new HttpConnections(MAX, connectionRoom(16));
+  const connections = new HttpConnections(MAX, connectionSlots(16));
   const [one, other] = busy(connections, 2);
   for (const socket of [one, other]) expect(connections.park(socket!)).toBe(true);
   let isClosed = false;

@@ -6,7 +6,7 @@ import { LAST_INPUT_MS } from '../../../../src/protocols/socket/last-input.ts';
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { expectTranscript, openConnection } from '../../../harness/clients/amqp-transcript.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { HELLO_BYTES, spoken } from '../../../harness/clients/raw-amqp-client.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
@@ -42,7 +42,7 @@ async function workerWithJob() {
   const clock = new ManualClock();
   const warnings: string[] = [];
   const logger = { info() {}, warn: (_: object, text: string) => warnings.push(text), error() {} };
-  const server = amqpServer({}, { broker, clock, logger, room: connectionRoom() });
+  const server = amqpServer({}, { broker, clock, logger, slots: connectionSlots() });
   const socket = connect(await listen(server), '127.0.0.1').on('error', () => {});
   onTestFinished(() => void socket.destroy());
   let received = '';

@@ -52,7 +52,12 @@ beforeEach(async () => {
       advertised: { plain: own, tls: own },
       limits: { frameBytesMax: 1024 * 1024, heartbeatSeconds: 0 },
     },
-    { broker: service, clock, logger, room: new ConnectionSlots({ connectionsMax: 2, advice: '' }, { clock, logger }) },
+    {
+      broker: service,
+      clock,
+      logger,
+      slots: new ConnectionSlots({ connectionsMax: 2, advice: '' }, { clock, logger }),
+    },
   );
   const server = createServer(socket => connections.accept(socket)).listen(0, '127.0.0.1');
   await once(server, 'listening');

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
 import type { WebSocketStream } from '../../../../src/protocols/websocket/web-socket-stream.ts';
 import { WebSocketServer } from '../../../../src/protocols/websocket/websocket-server.ts';
-import { connectionRoom } from '../../../harness/clients/connection-slots.ts';
+import { connectionSlots } from '../../../harness/clients/connection-slots.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
 const ROOM = 2;
@@ -22,7 +22,7 @@ describe('clients of a port for WebSockets that have not asked for one', () => {
     callers = [];
     const options = { path: '/ws', subprotocols: [], kind: 'binary' } as const;
     const speaks = { acceptStream: (stream: WebSocketStream) => void streams.push(stream) };
-    server = new WebSocketServer(options, speaks, { clock, room: connectionRoom(ROOM) });
+    server = new WebSocketServer(options, speaks, { clock, slots: connectionSlots(ROOM) });
     listener = createServer(socket => server.accept(socket)).listen(0, '127.0.0.1');
     await once(listener, 'listening');
   });

@@ -7,7 +7,7 @@ import type { ClusterLists } from '../rows/cluster-queries.ts';
 /** `partly full`: only some partitions are full. `unknown`: a leader does not respond. */
 export type Shortage = 'full' | 'partly full' | 'unknown';
 
-export interface RoomDependencies {
+export interface CapacityDependencies {
   readonly gateway: Pick<ClusterGateway, 'settings'>;
   readonly lists: Pick<ClusterLists, 'queueStatistics' | 'statisticsOfPartitions'>;
 }
@@ -18,8 +18,8 @@ const isFull = ({ ready, resting, bytes, unackedBytes }: QueueCounts, limit: Len
   bytes - unackedBytes >= (limit.maxBytes ?? Number.POSITIVE_INFINITY);
 
 /** Returns the names of those queues whose length limit refuses messages now, or may do so. */
-export async function queuesWithoutRoom(
-  { gateway, lists }: RoomDependencies,
+export async function shortagesOf(
+  { gateway, lists }: CapacityDependencies,
   queues: readonly QueueRecord[],
 ): Promise<ReadonlyMap<string, Shortage>> {
   const limited = queues.flatMap(queue => {
