@@ -32,7 +32,7 @@ export function keyOf(messageId: string | undefined, header: (name: string) => u
 
 const REPLACED_BY = 'replaced by job ';
 
-/** The reason in the state of a job that has given way to a newer one with its key. */
+/** The reason in the state of a job that was replaced by a newer one with its key. */
 export const replacedBy = (jobId: string): string => REPLACED_BY + jobId;
 
 /** The id of the newer job in such a reason. */

@@ -85,8 +85,8 @@ export class DeadLetterRoutes {
       if (++steps % STEPS_PER_TURN === 0) await nextTurn();
       const { deadLetter: target } = gateway.settings.of(queue);
       if (target === undefined) continue;
-      const way = JSON.stringify([queue.vhost, target.exchange, target.routingKey]);
-      found.getOrInsertComputed(way, () => ({ queues: [], target })).queues.push(queue);
+      const route = JSON.stringify([queue.vhost, target.exchange, target.routingKey]);
+      found.getOrInsertComputed(route, () => ({ queues: [], target })).queues.push(queue);
     }
     return found.values();
   }

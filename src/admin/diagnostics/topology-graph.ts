@@ -95,7 +95,7 @@ export async function topologyGraph(
   { queueRows, nextTurn }: GraphSources,
 ): Promise<TopologyGraph | undefined> {
   const { topology } = gateway;
-  const ways = new Map<GraphId, Map<string, MergedEdges>>();
+  const forward = new Map<GraphId, Map<string, MergedEdges>>();
   const back = new Map<GraphId, Map<string, MergedEdges>>();
   const exchanges = new Map(topology.exchanges(vhost).map(record => [idOf('exchange', record.name), record] as const));
   const queues = new Map(topology.shownQueues(vhost).map(record => [idOf('queue', record.name), record] as const));
@@ -105,18 +105,18 @@ export async function topologyGraph(
     if (++steps % STEPS_PER_TURN === 0) await nextTurn();
   };
   const isThere = (id: GraphId): boolean => exchanges.has(id) || queues.has(id) || clusters.has(id);
-  for (const way of edgesIn(gateway, vhost, [...exchanges.values()], queues, neighbours)) {
+  for (const edge of edgesIn(gateway, vhost, [...exchanges.values()], queues, neighbours)) {
     await pause();
-    if (way === undefined) continue;
-    const noted = note(ways, way);
-    back.getOrInsertComputed(way.to, () => new Map()).set(`${way.kind} ${way.from}`, noted);
+    if (edge === undefined) continue;
+    const noted = note(forward, edge);
+    back.getOrInsertComputed(edge.to, () => new Map()).set(`${edge.kind} ${edge.from}`, noted);
   }
   if (around !== undefined && !isThere(around)) return undefined;
-  const nextOf = (id: GraphId): GraphId[] => Array.from(ways.get(id)?.values() ?? [], ({ to }) => to);
+  const nextOf = (id: GraphId): GraphId[] => Array.from(forward.get(id)?.values() ?? [], ({ to }) => to);
   const lastOf = (id: GraphId): GraphId[] => Array.from(back.get(id)?.values() ?? [], ({ from }) => from);
   // Unused exchanges are left out, because every vhost has seven predefined ones.
   const all = [...exchanges.keys(), ...queues.keys(), ...clusters];
-  const used = all.filter(id => queues.has(id) || ways.has(id) || back.has(id));
+  const used = all.filter(id => queues.has(id) || forward.has(id) || back.has(id));
   const nameOf = (id: GraphId): string => id.slice(id.indexOf(':') + 1);
   const opened = isWanted && used.filter(id => isWanted(nameOf(id)));
   const near = opened && new Set(opened.flatMap(id => [id, ...nextOf(id), ...lastOf(id)]));
@@ -136,7 +136,7 @@ export async function topologyGraph(
       return queue === undefined ? `exchange ${exchanges.get(id)!.type}` : `queue ${queueKind(queue)}`;
     },
     *waysOf(id: GraphId) {
-      for (const { kind, to } of ways.get(id)?.values() ?? []) yield { role: `${kind} to`, other: to };
+      for (const { kind, to } of forward.get(id)?.values() ?? []) yield { role: `${kind} to`, other: to };
       for (const { kind, from } of back.get(id)?.values() ?? []) yield { role: `${kind} from`, other: from };
     },
     opened,
@@ -150,7 +150,7 @@ export async function topologyGraph(
     const leaving = new Map<string, MergedEdges>();
     for (const id of group) {
       await pause();
-      for (const way of ways.get(id)?.values() ?? []) join(leaving, group[0]!, standsFor.get(way.to), way);
+      for (const edge of forward.get(id)?.values() ?? []) join(leaving, group[0]!, standsFor.get(edge.to), edge);
     }
     edges.push(...Array.from(leaving.values(), edgeOf));
   }
@@ -267,16 +267,16 @@ function endOf(topology: ClusterGateway['topology'], { destination }: BindingRec
 
 function note(all: Map<GraphId, Map<string, MergedEdges>>, { from, to, kind, key }: KeyedEdge): MergedEdges {
   const leaving = all.getOrInsertComputed(from, () => new Map<string, MergedEdges>());
-  const ways = leaving.getOrInsertComputed(`${kind} ${to}`, () => ({
+  const edges = leaving.getOrInsertComputed(`${kind} ${to}`, () => ({
     from,
     to,
     kind,
     keys: new Set<string>(),
     count: 0,
   }));
-  ways.count++;
-  if (key !== '' && ways.keys.size <= KEYS_SHOWN) ways.keys.add(key);
-  return ways;
+  edges.count++;
+  if (key !== '' && edges.keys.size <= KEYS_SHOWN) edges.keys.add(key);
+  return edges;
 }
 
 function edgeOf({ from, to, kind, keys, count }: MergedEdges): GraphEdge {

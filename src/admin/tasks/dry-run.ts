@@ -98,10 +98,10 @@ export async function dryRunPage(
     if (kind === 'retry')
       return { state, stays: hasOwnTime(row, known, timeHeader, nowMs) ? STAYS.ownTime : undefined };
     const origin = { exchange: utf8Decode(exchange), routingKey: utf8Decode(routingKey) };
-    const way = redriveTarget(deps.gateway, { ...request, vhost: source.vhost }, known, origin);
-    if (typeof way === 'string') return { state, stays: way };
+    const destination = redriveTarget(deps.gateway, { ...request, vhost: source.vhost }, known, origin);
+    if (typeof destination === 'string') return { state, stays: destination };
     const key = keyIn(known.messageId, known.headers);
-    return key === undefined ? { state } : { state, arrival: { target: way.target, key } };
+    return key === undefined ? { state } : { state, arrival: { target: destination.target, key } };
   };
   const states: { [State in QueuedJobState]?: number } = {};
   const stays: Record<string, number> = {};

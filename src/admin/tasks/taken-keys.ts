@@ -4,7 +4,7 @@ import { succeeded } from '../../lib/result.ts';
 import { isLiving } from '../../queue/rules/remembering/tracking.ts';
 import { messageStates, type StatesGateway } from '../messages/message-states.ts';
 
-/** A job with a key, on its way into a queue. */
+/** A job with a key that is about to enter a queue. */
 export interface KeyedArrival {
   readonly target: QueueRecord;
   readonly key: string;

@@ -1,11 +1,11 @@
 /**
  * The write permission for `amq.default` reaches every queue of a virtual host, and whoever reaches a job queue makes its workers run
- * something. So to reach a job queue through the default exchange, a user also needs the write permission for its name. All ways are decided
+ * something. So to reach a job queue through the default exchange, a user also needs the write permission for its name. All routes are decided
  * here:
  *
  * - a routing key or a reply address names the job queue;
  * - the user sets a dead-letter target that leads there;
- * - the user sends a message to a queue whose dead letters lead there, also by way of other exchanges. Nobody is logged in when a message
+ * - the user sends a message to a queue whose dead letters lead there, also through other exchanges. Nobody is logged in when a message
  *   expires, so this is checked when it enters. That also covers targets which were set before the job queue became one.
  *
  * Before the cluster has version 78, nothing is refused, and the user is noted for `warren status` instead.
@@ -53,7 +53,7 @@ const KEYS_MAX = 1_000;
 /** What STOMP, AMQP 1.0 and Spring put before the name of a queue in a reply address. */
 const QUEUE_PATH = /^\/(?:(?:amq\/queue|queues?|reply-queue)\/)?/;
 
-/** What is known about the dead letters of queues that the user reaches in one way: by name, or by a binding. */
+/** What is known about the dead letters of queues that the user reaches by one route: by name, or by a binding. */
 class KnownQueues {
   readonly isLed: boolean;
   /** Whether the dead letters of a queue reach no forbidden job queue, whatever the message is. */
@@ -76,7 +76,7 @@ export class JobQueueAccess {
   readonly #openKeys = new Set<string>();
   #lastKey: string | undefined;
   #known: Readonly<Record<'named' | 'bound', KnownQueues>> | undefined;
-  /** Whether the user may write all job queues, so that no way needs to be followed. */
+  /** Whether the user may write all job queues, so that no route needs to be followed. */
   #writesAll: boolean | undefined;
   /** The versions of permissions, parameters and topology for which these results hold. The counters are replaced with each declaration. */
   #permissions = -1;
@@ -141,8 +141,8 @@ export class JobQueueAccess {
   }
 
   /** Checks a dead-letter target that the user sets. */
-  deadLetterRoute(way: DeadLetterRoute | undefined): BrokerError | undefined {
-    return this.#check(jobQueuesBehind(this.#gateway, this.#sender, way));
+  deadLetterRoute(route: DeadLetterRoute | undefined): BrokerError | undefined {
+    return this.#check(jobQueuesBehind(this.#gateway, this.#sender, route));
   }
 
   /** For a redrive, whose messages name their own targets. Undefined while nothing is refused. */

@@ -38,7 +38,7 @@ export interface Arrival {
   readonly hasOwnersKey?: boolean;
 }
 
-/** Dead letters are followed through this many queues in a row, and in this many steps. Ways beyond that count as leading to every job queue. */
+/** Dead letters are followed through this many queues in a row, and in this many steps. Routes beyond that count as leading to every job queue. */
 const CHAIN_MAX = 100;
 const STEPS_MAX = 50_000;
 
@@ -55,10 +55,15 @@ export const jobQueuesAt = (gateway: RoutesGateway, sender: Sender, arrival: Arr
   follow(gateway, sender, [arrival]);
 
 /** Like `jobQueuesAt`, for any dead letter with a target that the sender sets. */
-export function jobQueuesBehind(gateway: RoutesGateway, sender: Sender, way: DeadLetterRoute | undefined): string[] {
-  if (way === undefined) return [];
-  const keys = way.routingKey === undefined ? undefined : [way.routingKey];
-  const first = arrivalsOf(gateway, sender.vhost, { exchange: way.exchange, keys, isLed: false, hasOwnersKey: false });
+export function jobQueuesBehind(gateway: RoutesGateway, sender: Sender, route: DeadLetterRoute | undefined): string[] {
+  if (route === undefined) return [];
+  const keys = route.routingKey === undefined ? undefined : [route.routingKey];
+  const first = arrivalsOf(gateway, sender.vhost, {
+    exchange: route.exchange,
+    keys,
+    isLed: false,
+    hasOwnersKey: false,
+  });
   return first === undefined ? allJobQueues(gateway, sender.vhost) : follow(gateway, sender, first);
 }
 
@@ -78,7 +83,7 @@ function follow(gateway: RoutesGateway, sender: Sender, first: readonly Arrival[
       // The owner of a job queue decides where its failed jobs go.
       const departure = jobQueue === undefined ? departureOf(gateway, sender, arrival) : undefined;
       if (departure === undefined) continue;
-      // The keys of the sender stay the same all the way, and may be many.
+      // The keys of the sender stay the same along the whole route, and may be many.
       const id = JSON.stringify({ ...departure, keys: departure.keys === first[0]!.keys || departure.keys });
       if (followed.has(id)) continue;
       followed.add(id);
@@ -94,9 +99,9 @@ function follow(gateway: RoutesGateway, sender: Sender, first: readonly Arrival[
 
 function departureOf({ topology, settings }: RoutesGateway, sender: Sender, arrival: Arrival): Departure | undefined {
   const queue = topology.queue(sender.vhost, arrival.queue);
-  const way = queue && settings.of(queue).deadLetter;
-  if (way === undefined) return undefined;
-  const { exchange, routingKey } = way;
+  const route = queue && settings.of(queue).deadLetter;
+  if (route === undefined) return undefined;
+  const { exchange, routingKey } = route;
   const isOthers = !sender.mayConfigure(arrival.queue);
   const hasOwnersKey = routingKey === undefined ? arrival.hasOwnersKey === true : isOthers;
   const keys = routingKey === undefined ? arrival.keys : [routingKey];

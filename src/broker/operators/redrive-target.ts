@@ -33,7 +33,7 @@ export function redriveTarget(
   if (target === undefined) return `queue '${name}' does not exist any more; name another queue`;
   if (writable !== undefined && life !== undefined) {
     const keys = [life.routingKey, ...textsOf(life.properties.headers?.get('CC'))];
-    // The user is not logged in any more, so any queue on the way may be theirs.
+    // The user is not logged in any more, so any queue on the route may be theirs.
     const reached = jobQueuesAt(gateway, { vhost, mayConfigure: () => true }, { queue: name, keys });
     const forbidden = reached.find(jobQueue => !isWritable(writable, jobQueue));
     if (forbidden !== undefined) return `job queue '${forbidden}' needs the write permission for its name`;

@@ -37,7 +37,7 @@ export interface LinkEncryptionDependencies {
   readonly refused: (address: string, reason: string) => void;
 }
 
-export type Way =
+export type EncryptionChoice =
   | { readonly done: 'found'; readonly calls: CallSecurity }
   | { readonly done: 'silent' | 'not-secure'; readonly reason: string };
 
@@ -74,7 +74,7 @@ export class LinkEncryption {
   }
 
   /** Finds out how to call the node at an address. `host` is the host in its configured address. */
-  async wayTo(address: SocketAddress, host: string): Promise<Way> {
+  async chooseFor(address: SocketAddress, host: string): Promise<EncryptionChoice> {
     const { mode, certificates } = this.#security;
     const { clock } = this.#deps;
     if (certificates !== undefined) {

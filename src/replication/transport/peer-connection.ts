@@ -168,17 +168,17 @@ export class PeerConnection {
     const answer = await probe(host, port, clock);
     if (answer !== 'listening') return { done: answer, reason: `${where} ${PROBED[answer]}` };
     if (this.#isLinkedOrEnded()) return { done: 'agreed', retryMs: undefined };
-    const way = await encryption.wayTo({ host, port }, name);
+    const choice = await encryption.chooseFor({ host, port }, name);
     if (this.#isLinkedOrEnded()) return { done: 'agreed', retryMs: undefined };
-    if (way.done !== 'found') return { done: way.done, reason: `no TLS with ${where}: ${way.reason}` };
+    if (choice.done !== 'found') return { done: choice.done, reason: `no TLS with ${where}: ${choice.reason}` };
 
-    const dial = new Dial({ host, port }, way.calls, clock);
+    const dial = new Dial({ host, port }, choice.calls, clock);
     this.#dial = dial;
     const options = handshakeOptions();
     const decide = (peer: NodeIdentity): LinkDecision => {
       const decision = options.decide(peer);
       // A node of another cluster gets no link, but must hear of this one, whatever its release is.
-      if (!decision.accept || decision.isTheirs || way.calls !== PLAIN_CALLS) return decision;
+      if (!decision.accept || decision.isTheirs || choice.calls !== PLAIN_CALLS) return decision;
       const reason = encryption.refusalOfPlain(peer);
       return reason === undefined ? decision : { accept: false, reason };
     };

@@ -66,12 +66,12 @@ export class RedriveSelection {
   }
 
   /** Undefined: the message stays. Restored messages have no failed attempts. */
-  wayOf(message: PumpedMessage, past: MessagePast): RedriveTarget | undefined {
+  targetOf(message: PumpedMessage, past: MessagePast): RedriveTarget | undefined {
     const { from, to, writable, asTheyAre, withoutExpiration } = this.#request;
     const known = withProgressOfJob(decodeProperties(message.properties)!);
-    const way = redriveTarget(this.#gateway, { vhost: this.#task.vhost, from, to, writable }, known, message);
-    if (typeof way === 'string') return this.stays(way);
-    const { target, life } = way;
+    const destination = redriveTarget(this.#gateway, { vhost: this.#task.vhost, from, to, writable }, known, message);
+    if (typeof destination === 'string') return this.stays(destination);
+    const { target, life } = destination;
     const hasExpired = lastDeathReason(known.headers) === 'expired' || failureReasonIn(known.headers) === TASK_EXPIRED;
     const first = asTheyAre ? undefined : life && withoutExpiration && hasExpired ? withoutExpiry(life) : life;
     const again = first === undefined ? moved(message, known, life) : this.#restored(message, known, first);

@@ -82,8 +82,8 @@ def _publish_once(publish: internals.Call, channel: Any, message: Any, **options
     if returns:
         # Kombu declares a queue once for each connection, and it may have been deleted since.
         channel.connection.client.declared_entities.clear()
-        way = f"exchange '{options['exchange']}' with routing key '{options['routing_key']}'"
-        raise Unroutable(f"No queue has taken the task from {way}. Declare the queue, or start its worker.")
+        route = f"exchange '{options['exchange']}' with routing key '{options['routing_key']}'"
+        raise Unroutable(f"No queue has taken the task from {route}. Declare the queue, or start its worker.")
     return confirmed
 
 

@@ -22,7 +22,7 @@ import { SETTLEMENTS } from './settlements.ts';
 
 /**
  * A job can ask for its own attempts and delays in its headers, and a shard reads no headers. So the consumer's node reads them at each
- * delivery, and sends them to the shard before the client gets the job. That covers each way by which the job has come into its queue, and
+ * delivery, and sends them to the shard before the client gets the job. That covers each path by which the job has come into its queue, and
  * jobs that earlier releases have stored. The shard then decides about each failure, also about a crash or an expired lease.
  *
  * If the node is lost before the shard has the values, the job can return with no attempt left. No node passes such a job to a client.

@@ -94,7 +94,7 @@ export function delayedUntilMs(state: ShardState, queue: QueueState, position: n
 export const isOutdated = (queue: QueueState, chunk: ReferenceChunk, slot: number): boolean =>
   queue.followerOf(chunk, slot) !== undefined;
 
-/** The reason in the state of a running job that gives way to its follower. Undefined: the two share an id, not a key. */
+/** The reason in the state of a running job that is replaced by its follower. Undefined: the two share an id, not a key. */
 export function replacedByFollower(
   { messages, tracking }: QueueState,
   chunk: ReferenceChunk,
