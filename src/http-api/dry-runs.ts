@@ -24,7 +24,7 @@ export const STAYS = {
   attempt: 'further attempts at the same jobs, which would run more than once; --offset N names one',
 } as const;
 
-/** The refusal of a replay or a restore into a queue that has messages, and cannot tell which ones. */
+/** The refusal of a replay or a restore into a queue that has messages, and cannot know which ones. */
 export const untrackedText = (queue: string, messages: number): string =>
   `queue '${queue}' still has ${messages} ${messages === 1 ? 'message' : 'messages'}, which may run twice, because it has no x-track; nothing was changed. To go on anyway, add --all-states`;
 

@@ -32,7 +32,7 @@ export class NodeNetwork {
   /** Makes sure that no node starts with this data directory again, and ends this node after the time. */
   readonly supersede: (reason: string, endsInMs: number) => void;
   readonly #linkController: LinkController;
-  /** Undefined without a secret, because nothing would tell other nodes from strangers. */
+  /** Undefined without a secret, because nothing would distinguish other nodes from strangers. */
   readonly #transport: GrpcTransport | undefined;
   readonly #logger: RootLogger;
   readonly #hosts: readonly string[];

@@ -130,16 +130,16 @@ function traceOf(routed: readonly RouteStep[], reached: Route, shortages: Readon
 function outcomeOf(queues: readonly string[], refusing: readonly string[], shortages: ReadonlyMap<string, Shortage>) {
   if (queues.length + refusing.length === 0)
     return 'no queue gets the message: it is dropped, or returned to a publisher who asks for that (mandatory)';
-  const told = (names: readonly string[], ofOne: string, ofMany: string): string[] =>
+  const sentences = (names: readonly string[], ofOne: string, ofMany: string): string[] =>
     names.length === 0
       ? []
       : [names.length === 1 ? `queue '${names[0]}' ${ofOne}` : `${names.length} queues ${ofMany}`];
   const { sure = [], unsure = [] } = Object.groupBy(queues, name => (shortages.has(name) ? 'unsure' : 'sure'));
   const rejected = 'so the publish is rejected';
   return [
-    ...told(refusing, `is full, ${rejected}`, `are full, ${rejected}`),
-    ...told(unsure, 'may refuse the message', 'may refuse the message'),
-    ...told(sure, 'gets the message', 'get the message'),
+    ...sentences(refusing, `is full, ${rejected}`, `are full, ${rejected}`),
+    ...sentences(unsure, 'may refuse the message', 'may refuse the message'),
+    ...sentences(sure, 'gets the message', 'get the message'),
   ].join('; ');
 }
 

@@ -97,7 +97,7 @@ async function* partsOf(deps: Dependencies, { queue, id, total }: Batch): AsyncG
     yield await queryLeader(deps, 'part-states', queue, { batch: id, first, end: total });
 }
 
-/** A queue keeps the record of a batch about as long as the state of its parent. After that, only the final job tells of the batch. */
+/** A queue keeps the record of a batch about as long as the state of its parent. After that, only the final job shows that the batch exists. */
 async function batchesOf(
   deps: Dependencies,
   access: SessionAccess,

@@ -143,7 +143,7 @@ export class SingleQueueRestore {
     }
   }
 
-  /** Without `x-track`, a queue cannot tell which messages of the backup it still has. Commands of 1.1.0 send no time, and are not refused. */
+  /** Without `x-track`, a queue cannot know which messages of the backup it still has. Commands of 1.1.0 send no time, and are not refused. */
   async #refusalOfFirst(): Promise<Result<never> | undefined> {
     const { allStates, backedUpAtMs } = this.#single;
     const { track, stream } = this.#deps.gateway.settings.of(this.#queue);

@@ -121,7 +121,7 @@ export class JobOperations {
     const { tasks } = this.#deps;
     if (!started.ok) {
       // The start may have been refused because another task runs on this queue. If that task is this user's, or ends within `WAIT_MS`,
-      // tell the client to repeat its request. Otherwise return the refusal.
+      // ask the client to repeat its request. Otherwise return the refusal.
       const other = tasks.unfinished().find(task => task.vhost === vhost && task.order.queue === queue);
       if (other === undefined) return started;
       const hasEnded = (await tasks.ended(other, WAIT_MS)) !== undefined;

@@ -18,7 +18,7 @@ export function deadLetterQueueOf({ definition }: Policy): string | undefined {
   return exchange === '' && typeof key === 'string' ? key : undefined;
 }
 
-/** The policies of a `NAME.failed` with these arguments. `matchesSource` tells whether a policy's pattern matches `NAME`. */
+/** The policies of a `NAME.failed` with these arguments. `matchesSource` returns whether a policy's pattern matches `NAME`. */
 export function ofFailedQueue(
   matched: Matched,
   declared: FieldTable,

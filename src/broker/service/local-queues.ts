@@ -1,7 +1,7 @@
 /**
  * A non-durable queue lives in the memory of one node, and is deleted when that node exits. Suppose that a worker leaves a stopping node
  * early, and its program starts over at another node. It declares the queue again, finds the old one, and loses that queue and its bindings
- * a moment later. The program may use the queue on any of its connections, which a node cannot tell from those of others. So all workers
+ * a moment later. The program may use the queue on any of its connections, which a node cannot distinguish from those of others. So all workers
  * stay connected while the node has such a queue.
  */
 

@@ -48,7 +48,7 @@ export async function checkReplaceable(path: string, clusterId: string): Promise
   );
 }
 
-/** The id of the cluster, which is empty if the backup does not tell it. Undefined: the file is no backup. */
+/** The id of the cluster, which is empty if the backup does not record it. Undefined: the file is no backup. */
 async function clusterOf(backup: OpenBackup): Promise<string | undefined> {
   if (!(await backup.isBackup())) return undefined;
   try {

@@ -47,7 +47,7 @@ export async function runBulk(client: AdminClient, given: Given, command: BulkCo
   const { flags } = given;
   const { operation, path, ifNone } = command;
   const [isDry, isWatched] = [flags.has('dry-run'), mayAsk(flags)];
-  // A replay always begins with a dry run, even in a script, so that the command can tell which jobs it skips.
+  // A replay always begins with a dry run, even in a script, so that the command can report which jobs it skips.
   const counts = isDry || isWatched || operation === 'replay' ? await lookAt(client, given, command) : undefined;
   const isShown = counts !== undefined && (isDry || (isWatched && counts.messages > 1));
   if (counts !== undefined && (isShown || operation === 'replay')) show(operation, counts, isShown);

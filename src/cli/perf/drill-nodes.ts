@@ -4,7 +4,7 @@ import { answered, type Target, targetAt } from './target.ts';
 
 /** With this heartbeat, an AMQP connection notices a frozen node about as soon as `warren-client` does. */
 const HEARTBEAT_S = 5;
-/** After this time, a request goes to the next address. `warren-client` gives up a little sooner, and tells why. */
+/** After this time, a request goes to the next address. `warren-client` gives up a little sooner, and reports why. */
 const ANSWER_MS = 35_000;
 const CLOSE_MS = 3_000;
 /** The pause between two connections doubles within these limits. */

@@ -53,7 +53,7 @@ export const failureOf = (how: 'retry' | 'reject', reason: string): Settled => (
   safeDefaults: true,
 });
 
-/** What a node has told a consumer with a lease about its queue. */
+/** What a node has reported to a consumer with a lease about its queue. */
 export interface KnownRules {
   readonly rules: FailureRules | undefined;
   readonly maxAttempts: number | undefined;

@@ -21,7 +21,7 @@ const STEP = '#batch';
 
 /** The final job of a batch, for `Job.batch`. */
 export interface FinalJob<Data = unknown> {
-  /** The name by which the handler tells the final job from the parts, which have none. */
+  /** The name by which the handler distinguishes the final job from the parts, which have none. */
   readonly name: string;
   /** The data of the final job. Default: null. */
   readonly data?: Data;
@@ -126,7 +126,7 @@ export async function* partResults({ broker, queue, message }: Parent): AsyncGen
     const stored = new Map(results.map(result => [result.id, result]));
     const values = ids.slice(0, read).map(async part => {
       const result = stored.get(part);
-      // Only the state of the part tells a handler that has returned nothing from a result that is gone.
+      // Only the state of the part distinguishes a handler that has returned nothing from a result that is gone.
       if (result === undefined) return messageResult(broker.questions, queue, part);
       const body = Buffer.from(result.payload, result.payload_encoding === 'base64' ? 'base64' : 'utf8');
       return parsedResult({ body, contentType: result.content_type ?? '' });

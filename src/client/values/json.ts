@@ -1,7 +1,7 @@
 /**
  * The JSON of bodies, of the data of jobs, and of results. A value that JSON would destroy is refused.
  *
- * JSON has one kind of number, so its spelling tells a `bigint` from a `number`, in ways that mean nothing to other readers:
+ * JSON has one kind of number, so its spelling distinguishes a `bigint` from a `number`, in forms that mean nothing to other readers:
  *
  * - An integer that is not safe is a `bigint`. A `number` of that size is written with an exponent.
  * - A safe integer is a `bigint` if the white space `BIGINT_SUFFIX` follows it.

@@ -47,7 +47,7 @@ export interface Recovery {
 export const isCopy = (formation: Formation | undefined): boolean =>
   formation?.recoveries?.some(({ of }) => of === '') === true;
 
-/** The replicated id of a copy is that of the original. This one tells them apart; undefined if the cluster is no copy. */
+/** The replicated id of a copy is that of the original. This one distinguishes them; undefined if the cluster is no copy. */
 export const copyIdOf = (formation: Formation): string | undefined =>
   isCopy(formation) ? formation.clusterId : undefined;
 

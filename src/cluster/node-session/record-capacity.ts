@@ -16,7 +16,7 @@ import { idBytesMax, safeIdBytes } from './id-capacity.ts';
  *
  * - The virtual host with most records gives first, from its largest queue. States, results and history go together, by age.
  * - Records from the disk, from a snapshot or from catching up are not new. If they exceed the budget, their size takes its place.
- * - Deduplication ids count, but are never dropped. A queue with too many is told to refuse new ones (`id-capacity.ts`).
+ * - Deduplication ids count, but are never dropped. A queue with too many is asked to refuse new ones (`id-capacity.ts`).
  * - Near the budget, leaders bundle all streams and histories that they can (R40).
  */
 

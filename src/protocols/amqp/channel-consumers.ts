@@ -317,17 +317,17 @@ export class ChannelConsumers {
 
   #settled(consumer: ConsumerHandle, number: number, tag: number, asked: SettleHow): void {
     const { transaction } = this.#context;
-    const told = asked === 'settle' ? this.#context.reasons.take(tag) : this.#reason;
-    const isPostponed = told?.pauseMs !== undefined && (asked === 'return' || asked === 'fail');
-    const how = isPostponed ? 'spare' : asked === 'settle' && told?.reason === NEUTRAL ? 'neutral' : asked;
-    const failure = told?.reason === NEUTRAL && !isPostponed ? undefined : told;
+    const reported = asked === 'settle' ? this.#context.reasons.take(tag) : this.#reason;
+    const isPostponed = reported?.pauseMs !== undefined && (asked === 'return' || asked === 'fail');
+    const how = isPostponed ? 'spare' : asked === 'settle' && reported?.reason === NEUTRAL ? 'neutral' : asked;
+    const failure = reported?.reason === NEUTRAL && !isPostponed ? undefined : reported;
     if (transaction === undefined) this.#ranges.add(consumer, number, how, failure);
     else transaction.holdSettlement({ tag, consumer, number, how, failure });
   }
 
   #refuseTag(tag: number, multiple: boolean, how: 'return' | 'fail' | 'discard'): AmqpError | undefined {
-    const told = this.#context.reasons.take(tag);
-    this.#reason = multiple && told !== undefined ? { reason: told.reason } : told;
+    const reported = this.#context.reasons.take(tag);
+    this.#reason = multiple && reported !== undefined ? { reason: reported.reason } : reported;
     const error = this.#settleTag(tag, multiple, how);
     this.#reason = undefined;
     return error;

@@ -21,7 +21,7 @@ const JOB_QUEUE_KEY = 'amq.job-queue';
 /** The server capability for `amq.job-queue`, and for deliveries that a consumer postpones (`announced-reasons.ts`). */
 export const KNOWS_JOB_QUEUES = 'warren.job_queues';
 /**
- * The name of the server capability that tells clients that lease renewals are accepted. A client can also set it as a message's `type`,
+ * The name of the server capability which announces that lease renewals are accepted. A client can also set it as a message's `type`,
  * which marks the message as a renewal even if a queue named `amq.lease` exists.
  */
 export const TAKES_RENEWALS = 'warren.amq.lease';

@@ -328,22 +328,22 @@ const PEERS_MAX = 1_000;
 /** Reports each reason once for each peer. A link to the peer resets this. */
 export class Refusals {
   readonly #report: (peer: string, reason: string) => void;
-  readonly #told = new Map<string, Set<string>>();
+  readonly #logged = new Map<string, Set<string>>();
 
   constructor(report: (peer: string, reason: string) => void) {
     this.#report = report;
   }
 
   report(peer: string, reason: string): void {
-    if (this.#told.size >= PEERS_MAX) this.#told.clear();
-    const reasons = this.#told.getOrInsertComputed(peer, () => new Set());
+    if (this.#logged.size >= PEERS_MAX) this.#logged.clear();
+    const reasons = this.#logged.getOrInsertComputed(peer, () => new Set());
     if (reasons.has(reason)) return;
     reasons.add(reason);
     this.#report(peer, reason);
   }
 
   forget(peer: string): void {
-    this.#told.delete(peer);
+    this.#logged.delete(peer);
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Chooses how the connections of a link are encrypted. One port takes three kinds, and their first bytes tell them apart. A caller uses the
+ * Chooses how the connections of a link are encrypted. One port takes three kinds, and their first bytes distinguish them. A caller uses the
  * first kind that both nodes have:
  *
  *     mode       certificates   secret   plain

@@ -19,7 +19,7 @@ export const KEY_NAME_PREFIX = 'warren-secret-';
 /** OpenSSL uses such keys only with SHA-256. Of those ciphers, this is the fastest on processors with instructions for AES. */
 const SETTINGS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const;
 
-/** The application protocol (ALPN) with which two nodes tell each other that both want a link without TLS. */
+/** The application protocol (ALPN) with which two nodes agree that both want a link without TLS. */
 const PLAIN = 'warren-plain';
 
 interface Key {

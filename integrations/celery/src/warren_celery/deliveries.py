@@ -118,7 +118,7 @@ class Delivery:
         self.request: Any = None
         self.job: Any = None
         self._channel = channel
-        self._told: Entry = {}
+        self._reported: Entry = {}
         self._writes: list[Callable[[], object]] = []
 
     def __getattr__(self, name: str) -> Any:
@@ -128,24 +128,24 @@ class Delivery:
         """Takes the reason, the result or the progress that precedes the settlement. `write` gets the channel."""
         self._writes.append(partial(write, self._channel))
         if kind == "result":
-            self._told.update(result=b64encode(message.body).decode(), content_type=message.content_type)
+            self._reported.update(result=b64encode(message.body).decode(), content_type=message.content_type)
         elif message.properties.get("type") == "neutral":
-            self._told["outcome"] = "neutral"
+            self._reported["outcome"] = "neutral"
         else:
-            self._told[kind] = message.body.decode()
+            self._reported[kind] = message.body.decode()
             if trace := (message.headers or {}).get(HEADER):
-                self._told["stack_trace"] = trace
+                self._reported["stack_trace"] = trace
 
     def basic_ack(self, tag: int, multiple: bool = False) -> None:
         self._settle("ack", partial(self._channel.basic_ack, tag))
 
     def basic_reject(self, tag: int, requeue: bool) -> None:
-        if self._told.get("outcome") == "neutral":
-            self._told["outcome"] = "release"
+        if self._reported.get("outcome") == "neutral":
+            self._reported["outcome"] = "release"
         self._settle("requeue" if requeue else "reject", partial(self._channel.basic_reject, tag, requeue))
 
     def _settle(self, outcome: str, write: Callable[[], object]) -> None:
-        self.lease.close(self, {"outcome": outcome, **self._told})
+        self.lease.close(self, {"outcome": outcome, **self._reported})
         self.lease.link.write_soon([*self._writes, write])
 
 

@@ -1,4 +1,4 @@
-"""A failure tells the type and the text of its exception, and no object that the exception carries.
+"""A failure reports the type and the text of its exception, and no object that the exception carries.
 
 The error of an HTTP client often has the request among its arguments, with the header `Authorization`, although its
 text names only the status. Python's `repr` prints all arguments. Celery uses it for an exception that cannot be

@@ -4,7 +4,7 @@ The worker saves a note as the progress of the message before it rejects it. The
 letter, and delivers it in a header after a redrive or a move. The note has the task's value, or the key under which the
 result backend has a large one, or the reason why it is lost. It also counts the next steps that were sent.
 
-The reason of the failure tells that the task has returned, too: the broker can refuse a note, and a stored dead
+The reason of the failure shows that the task has returned, too: the broker can refuse a note, and a stored dead
 letter from before release 1.0 has none.
 """
 

@@ -58,7 +58,7 @@ export class Settlements {
     if (how === 'spare' && failure?.pauseMs) return { pauseMs: failure.pauseMs };
     if (how === 'neutral' || how === 'take' || how === 'move' || how === 'spare' || how === 'end') return NO_TERMS;
     const { pauseMs = 0, pausesQueue, keepsJob, reason = '', isRecorded = how !== 'release' } = failure ?? {};
-    const isTold = isRecorded && this.#worker !== '';
-    return { pauseMs, pausesQueue, keepsJob, attempt: isTold ? { worker: this.#worker, reason } : undefined };
+    const isReported = isRecorded && this.#worker !== '';
+    return { pauseMs, pausesQueue, keepsJob, attempt: isReported ? { worker: this.#worker, reason } : undefined };
   }
 }

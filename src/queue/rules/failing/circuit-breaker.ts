@@ -75,7 +75,7 @@ const hasPatience = ({ timeMs }: ShardState, { openSinceMs }: Circuit): boolean 
 const allowsOneAttempt = ({ version }: ShardState, { config }: QueueState): boolean =>
   config.deliveryLimit === 0 && version >= VERSIONS.v2_0_0;
 
-/** Whether the consumer is told that its failures do not count. A shovel would pass the header on with the message. */
+/** Whether the consumer is notified that its failures do not count. A shovel would pass the header on with the message. */
 export function isFreeProbe(state: ShardState, consumer: QueueConsumer): boolean {
   const queue = consumer.queue!;
   if (queue.circuit === undefined || consumer.state === 'operator' || consumer.role.isInNode) return false;

@@ -35,7 +35,7 @@ export function knownEnds(state: ShardState, id: QueueId, areAttempts: boolean, 
     const atMs = page.timeAt(slot);
     if (atMs + config.track.ms <= state.timeMs) continue;
     const { how, attempts, tookMs, worker, reason: stored, exchange, routingKey } = page.endAt(slot);
-    // A backup lacks the time up to which results were deleted, and ends before version 75 do not tell whether they had one.
+    // A backup lacks the time up to which results were deleted, and ends before version 75 do not record whether they had one.
     const reason = stored ?? (how === 'done' && atMs < wholeSinceMs ? HAD_RESULT : undefined);
     const end = { digest: idAt(page, slot), atMs, how, attempts, tookMs, worker, reason, exchange, routingKey };
     chars += textLengthOf(end);

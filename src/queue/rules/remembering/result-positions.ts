@@ -12,7 +12,7 @@ export type StoredMode = (typeof STORED_MODES)[number];
 /** The first result that an id has counts. A kept one removes that of the message, so it is the older one if both exist. */
 const LATEST_FIRST = [ResultMode.final, ResultMode.ofMessage, ResultMode.kept] as const;
 
-/** The id under which a result is stored. It tells the mode, so the references of results need no field for it. */
+/** The id under which a result is stored. It implies the mode, so the references of results need no field for it. */
 export const keyOf = ([first, second, third]: Digest, mode: StoredMode): Digest => [
   first,
   second,
