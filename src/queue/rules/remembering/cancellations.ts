@@ -7,6 +7,7 @@ import { CancellationPage } from '../../pages/cancellation-page.ts';
 import { IdWindow, idAt } from '../../state/id-window.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import type { HeldMessage } from '../failing/circuit-breaker.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 
 /** The records that a queue with `x-track` keeps of cancelled jobs. `queue/rules/settling/cancellation.ts` has their meaning. */
@@ -37,6 +38,12 @@ export function lastCancellation(
 ): KnownCancellation | undefined {
   const found = config.track && tracking?.cancels?.find(id, state.timeMs, limitsOf(config));
   return found && { digest: id, atMs: found.page.timeAt(found.slot), ...found.page.cancellationAt(found.slot) };
+}
+
+/** Whether the job's cancellation only prevents further attempts, as Celery's `revoke` does, and so leaves its dead letter for operators. */
+export function keepsDeadLetter(state: ShardState, { consumer, chunk: { storage }, i }: HeldMessage): boolean {
+  const id = storage!.idOf(i, 'tracked') ?? storage!.earlierIdOf(i);
+  return id !== undefined && lastCancellation(state, consumer.queue!, id)?.how === 'spared';
 }
 
 export const isInForce = (cancellation: Cancellation | undefined): boolean =>
