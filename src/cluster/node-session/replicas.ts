@@ -134,7 +134,7 @@ export class Replicas {
     const hasStandbys = this.metadata.machine.members.standbys().length > 0;
     const keepsLog = hasStandbys || [...this.#shards.values()].some(({ replica }) => replica.isFillingFollower);
     // A standby changes nothing in the cluster that it follows.
-    if (this.#deps.followed === undefined) this.#historyCapacity.tick(this.#deps.store.isShortOfRoom, keepsLog);
+    if (this.#deps.followed === undefined) this.#historyCapacity.tick(this.#deps.store.isSpaceTight, keepsLog);
     this.#cleaner.tick();
     this.#sweep.tick();
     this.#comparison.tick();

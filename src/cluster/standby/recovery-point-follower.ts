@@ -23,7 +23,7 @@ const ANSWER_MS_MAX = 800;
 
 export interface RecoveryPointFollowerDependencies {
   readonly replicas: () => Replicas;
-  readonly store: Pick<NodeStore, 'recoveryPoints' | 'isShortOfRoom'>;
+  readonly store: Pick<NodeStore, 'recoveryPoints' | 'isSpaceTight'>;
   readonly shortages: () => Shortages;
   readonly problems?: (() => StandbyState['problems']) | undefined;
   readonly calls: Pick<NodeCalls, 'handle'>;
@@ -48,7 +48,7 @@ export class RecoveryPointFollower implements FollowedGroups {
    */
   readonly #unusable = new WeakSet<RecoveryPoint>();
   #isSaving = false;
-  #isShortOfRoom = false;
+  #isSpaceTight = false;
   #takesSnapshots = true;
   /** Called when a recovery point is kept. */
   #waiting: (() => void)[] = [];
@@ -163,11 +163,11 @@ export class RecoveryPointFollower implements FollowedGroups {
     // The newest recovery point is always kept. It replaces the previous one until that is far enough from the one before.
     const isClose = earlier.length > 1 && earlier.at(-1)!.atMs - earlier.at(-2)!.atMs < this.#behindMs / KEPT_MAX;
     const kept = [...(isClose ? earlier.slice(0, -1) : earlier), recoveryPoint];
-    if (store.isShortOfRoom && !this.#isShortOfRoom && this.#behindMs > 0)
+    if (store.isSpaceTight && !this.#isSpaceTight && this.#behindMs > 0)
       logger.warn({}, 'low on disk space: this standby gives up its earlier states, and keeps only the newest one');
-    this.#isShortOfRoom = store.isShortOfRoom;
+    this.#isSpaceTight = store.isSpaceTight;
     // Without room for the entries of the whole delay, the standby follows more closely.
-    const behindMs = store.isShortOfRoom ? 0 : this.#behindMs;
+    const behindMs = store.isSpaceTight ? 0 : this.#behindMs;
     const first = Math.max(
       0,
       kept.findLastIndex(({ atMs }) => atMs <= recoveryPoint.atMs - behindMs),

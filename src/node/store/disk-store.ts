@@ -154,11 +154,11 @@ export class DiskStore extends GroupStore {
     return this.#isShort || this.#parts.journal.isFull || this.#fullChecks >= FULL_CHECKS_MAX;
   }
 
-  override get hasRoomForCopies(): boolean {
-    return !this.isShortOfSpace && this.#parts.space.hasRoomForCopies;
+  override get hasSpaceForCopies(): boolean {
+    return !this.isShortOfSpace && this.#parts.space.hasSpaceForCopies;
   }
 
-  get isShortOfRoom(): boolean {
+  get isSpaceTight(): boolean {
     return this.isShortOfSpace || this.#parts.space.isTight;
   }
 

@@ -21,7 +21,7 @@ export class UnchangedStore extends GroupStore {
   readonly #stored: ReturnType<typeof DataDirectory.read>;
   readonly #parts: UnchangedParts;
   readonly isShortOfSpace = false;
-  readonly isShortOfRoom = false;
+  readonly isSpaceTight = false;
 
   private constructor(stored: ReturnType<typeof DataDirectory.read>, deps: GroupStoreDependencies & UnchangedParts) {
     super(deps);

@@ -200,9 +200,9 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
   /** Whether the free space is below its limit, or the last write found no space: publishes must wait (R18). */
   readonly isShortOfSpace: boolean;
   /** Whether the free space is close to its limit: unneeded data should be deleted. */
-  readonly isShortOfRoom: boolean;
+  readonly isSpaceTight: boolean;
   /** Whether messages can be copied into bundles without making the store short of room. */
-  readonly hasRoomForCopies: boolean;
+  readonly hasSpaceForCopies: boolean;
   /** The size of the journal without its live messages. */
   readonly deadBytes: number;
   close(): Promise<void>;

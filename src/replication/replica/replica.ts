@@ -225,7 +225,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
     const positions = standbyPositions(this.group)
       .map(index => index ?? this.#firstBase)
       .filter(index => index >= base);
-    if (positions.length === 0 || store.isShortOfRoom || store.deadBytes >= bytesMax) return Number.POSITIVE_INFINITY;
+    if (positions.length === 0 || store.isSpaceTight || store.deadBytes >= bytesMax) return Number.POSITIVE_INFINITY;
     return Math.min(...positions);
   }
 
@@ -285,7 +285,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
         isStandby,
         keptBytesMax: follower => {
           // A standby must not fill the disks of the cluster, because that would stop publishers.
-          if (store.isShortOfRoom) return isStandby(follower) ? 0 : keptBytesMax;
+          if (store.isSpaceTight) return isStandby(follower) ? 0 : keptBytesMax;
           // The transfer of a large group takes long, and with a fixed limit would start again forever.
           return Math.max(isStandby(follower) ? keptForStandbyBytesMax : keptBytesMax, store.liveBytesOf(group));
         },

@@ -50,7 +50,7 @@ export class DiskSpace {
   readonly #cancel: () => void;
   #isShort = false;
   #isTight = false;
-  #hasRoomForCopies = true;
+  #hasSpaceForCopies = true;
   #hasReserve: boolean;
   #isFilling = false;
   #isClosed = false;
@@ -76,8 +76,8 @@ export class DiskSpace {
   }
 
   /** False well before the disk is tight, so that no history is cut for the copies in bundles (R40). */
-  get hasRoomForCopies(): boolean {
-    return this.#hasRoomForCopies;
+  get hasSpaceForCopies(): boolean {
+    return this.#hasSpaceForCopies;
   }
 
   check(): void {
@@ -86,7 +86,7 @@ export class DiskSpace {
     const free = bavail * bsize;
     const tightBytes = Math.min(blocks * bsize * TIGHT_SHARE, TIGHT_BYTES_MAX);
     this.#isTight = free < freeBytesMin + tightBytes;
-    this.#hasRoomForCopies = free >= freeBytesMin + 2 * tightBytes;
+    this.#hasSpaceForCopies = free >= freeBytesMin + 2 * tightBytes;
     this.#isShort = free < freeBytesMin + (this.#isShort ? RELIEF_BYTES : 0);
     if (free < WRITE_ROOM_BYTES) this.giveUpReserve();
     else if (!this.#hasReserve && free >= freeBytesMin + RESERVE_BYTES + 2 * RELIEF_BYTES) void this.#fillReserve();

@@ -10,7 +10,7 @@ class FilesGroupStore extends GroupStore {
   readonly directoryId = 'directory';
   readonly formation = undefined;
   readonly isShortOfSpace = false;
-  readonly isShortOfRoom = false;
+  readonly isSpaceTight = false;
   async saveFormation(): Promise<void> {}
   async close(): Promise<void> {}
 }

@@ -32,7 +32,7 @@ async function remembering(change?: (options: ClusterOptions) => ClusterOptions)
 it('leaves small histories alone when a disk fills: they are not what fills it', async () => {
   const { cluster, kept } = await remembering();
   expect(kept()).toBe(MESSAGES);
-  for (const name of cluster.names) cluster.node(name).store.isShortOfRoom = true;
+  for (const name of cluster.names) cluster.node(name).store.isSpaceTight = true;
   await cluster.world.run(LONG_MS);
   expect(kept()).toBe(MESSAGES);
 });
@@ -44,7 +44,7 @@ it('has the leader cut a history that is large when the disk of any replica fill
   }));
   const leader = cluster.leaderOf(cluster.homeOf('q'))!.name;
   const follower = cluster.names.find(name => name !== leader)!;
-  cluster.node(follower).store.isShortOfRoom = true;
+  cluster.node(follower).store.isSpaceTight = true;
   await cluster.world.run(LONG_MS);
   expect(kept()).toBeLessThan(MESSAGES * 0.75);
   expect(kept()).toBeGreaterThan(MESSAGES * 0.5);
@@ -57,12 +57,12 @@ it('makes no bundles while the disk of a follower has no room for copies', async
   const { machine } = leader.cluster!.replicas.shard(cluster.homeOf('q'))!;
   const bundled = (): number => machine.streamView(historyId([...machine.queueIds()][0]!))!.firstReference;
   const { store } = cluster.node(cluster.names.find(name => name !== leader.name)!);
-  store.isShortOfRoom = true;
+  store.isSpaceTight = true;
   await cluster.world.run(5_000);
   (await cluster.client('node-0')).publish('q', 'one more');
   await cluster.world.run(LONG_MS);
   expect(bundled()).toBe(0);
-  store.isShortOfRoom = false;
+  store.isSpaceTight = false;
   await cluster.world.run(LONG_MS);
   expect(bundled()).toBeGreaterThan(0);
 });
@@ -74,7 +74,7 @@ it('keeps a large history when the disk of a standby fills', async () => {
   }));
   const standby = cluster.follow(SITE);
   await untilFollowed(cluster);
-  standby.store.isShortOfRoom = true;
+  standby.store.isSpaceTight = true;
   // A standby of an earlier release asks for the cut.
   const group = cluster.homeOf('q');
   standby.cluster!.peers.send(

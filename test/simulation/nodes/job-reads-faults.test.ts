@@ -234,7 +234,7 @@ it('a read shows a job that waits while disks are full, and no record that the b
   await near.finish('a');
   await near.publish('b');
   await world.run(20_000);
-  for (const name of cluster.names) cluster.node(name).store.isShortOfRoom = true;
+  for (const name of cluster.names) cluster.node(name).store.isSpaceTight = true;
   expect(await far.read('a')).toEqual(['done', 'paid']);
   await world.run(5_000);
   for (const name of cluster.names) cluster.node(name).memory.recordBudget = 0;

@@ -94,7 +94,7 @@ export class ShellStore extends GroupStore {
   /** Resolves when what recovery found is durable: nothing may be said about it before. */
   readonly settled: Promise<void>;
   isShortOfSpace = false;
-  isShortOfRoom = false;
+  isSpaceTight = false;
 
   constructor(deps: ShellStoreDependencies) {
     const { disk, later, after, defer, log, failed } = deps;

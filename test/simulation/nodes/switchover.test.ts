@@ -243,7 +243,7 @@ describe('the state of a standby', () => {
     expect(row().sinceMs).toBeGreaterThan(healedMs);
     expect(row().hasLostPast).toBe(true);
     expect(row().sinceMs).toBeLessThan(row().upToMs!);
-    cluster.node(SITE).store.isShortOfRoom = true;
+    cluster.node(SITE).store.isSpaceTight = true;
     await world.run(2_000);
     expect(row().sinceMs).toBe(row().upToMs);
   });
@@ -253,14 +253,14 @@ describe('the state of a standby', () => {
   it.each([
     ['keeps its past through a stop, while all nodes restart and leaders change', false],
     ['loses its past through a stop if the disks of the primary are short of room, also after a restart', true],
-  ])('%s', async (_, isShortOfRoom) => {
+  ])('%s', async (_, isSpaceTight) => {
     const { cluster, world, operator, row } = await followed({ change: keeping });
     await world.run(3_000);
     const { sinceMs, hasLostPast } = row();
     expect(hasLostPast).toBe(false);
     cluster.kill(SITE);
     for (const name of operator.primary) {
-      for (const other of operator.primary) cluster.node(other).store.isShortOfRoom = isShortOfRoom;
+      for (const other of operator.primary) cluster.node(other).store.isSpaceTight = isSpaceTight;
       const client = await cluster.client(name);
       for (let i = 0; i < 20; i++) {
         client.publish('q', String(i));
@@ -271,13 +271,13 @@ describe('the state of a standby', () => {
       cluster.start(name);
       await world.until('the node serves', () => cluster.node(name).isReady);
     }
-    for (const name of operator.primary) cluster.node(name).store.isShortOfRoom = false;
+    for (const name of operator.primary) cluster.node(name).store.isSpaceTight = false;
     for (let starts = 0; starts < 2; starts++) {
       if (starts > 0) cluster.kill(SITE);
       cluster.start(SITE);
       await untilFollowed(cluster);
       await world.run(4_000);
-      expect([row().sinceMs === sinceMs, row().hasLostPast]).toEqual([!isShortOfRoom, isShortOfRoom]);
+      expect([row().sinceMs === sinceMs, row().hasLostPast]).toEqual([!isSpaceTight, isSpaceTight]);
     }
     const client = await cluster.client('node-0');
     const logs = () =>
@@ -295,8 +295,8 @@ describe('the state of a standby', () => {
     await world.until('the node serves', () => node.isReady);
     const client = await cluster.client('node-0');
     const { raft } = node.cluster!.replicas.driver(cluster.homeOf('q'))!;
-    for (const isShortOfRoom of [true, false]) {
-      node.store.isShortOfRoom = isShortOfRoom;
+    for (const isSpaceTight of [true, false]) {
+      node.store.isSpaceTight = isSpaceTight;
       const { commit } = raft;
       for (let i = 0; i < 20; i++) {
         client.publish('q', String(i));

@@ -54,7 +54,7 @@ export class SimStore extends GroupStore {
     return this.#parts.node.disk.isFull || this.#parts.journal.isFull;
   }
 
-  get isShortOfRoom(): boolean {
+  get isSpaceTight(): boolean {
     return this.isShortOfSpace;
   }
 
