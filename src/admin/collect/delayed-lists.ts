@@ -27,7 +27,7 @@ export class DelayedLists {
 
   constructor(node: ClusterNode) {
     this.#node = node;
-    node.calls.handle('delayed', (call: Call) => this.#answer(call));
+    node.calls.handle('delayed', (call: Call) => this.#respond(call));
   }
 
   async page(exchange: number, from: DelayedCursor = { node: 0, shard: 0, position: 0 }): Promise<DelayedPage> {
@@ -45,7 +45,7 @@ export class DelayedLists {
     };
   }
 
-  async #answer({ exchange, shard, position }: Call): Promise<NodePage> {
+  async #respond({ exchange, shard, position }: Call): Promise<NodePage> {
     const led = [...this.#node.replicas.shards()].filter(
       ({ leaderRole, group }) => leaderRole.isServing && group >= shard,
     );

@@ -27,8 +27,8 @@ const STANDBY_AHEAD_MS_MAX = 30_000;
 const CHECK_MS = 250;
 /** The time for each of: the end of a preparation, the disconnection of all clients, and the next recovery point on the standby. */
 const STEP = { forMs: 15_000, everyMs: CHECK_MS };
-/** The time for an answer that needs no work. */
-const ANSWER = { forMs: 3_000, everyMs: CHECK_MS };
+/** The time for a response that needs no work. */
+const RESPONSE_WAIT = { forMs: 3_000, everyMs: CHECK_MS };
 /**
  * After a yes, the node that was asked answers the operator, and tells nodes that were unreachable. It ends when it hears from the new
  * primary, usually within a second, or after this time.
@@ -84,7 +84,7 @@ export class SwitchoverCoordinator {
     await pause(clock, CHECK_MS);
     const sealed = await until(clock, () => this.#seal(switchover), STEP);
     const offered = typeof sealed === 'object' ? await until(clock, () => this.#offer(sealed, false), STEP) : undefined;
-    const response = offered ?? (await until(clock, () => this.#offer(switchover, true), ANSWER));
+    const response = offered ?? (await until(clock, () => this.#offer(switchover, true), RESPONSE_WAIT));
     if (response === 'yes') return this.#accepted(switchover);
     if (response === 'over') return refusal('the switchover was cancelled');
     if (response === undefined)
@@ -109,7 +109,7 @@ export class SwitchoverCoordinator {
     const switchover = this.#machine.switchovers.current;
     const standby = standbys.handedTo ?? prepared;
     if (switchover === undefined) return { ok: true, value: { standby, isInDoubt: false } };
-    const response = await until(this.#deps.clock, () => this.#offer(switchover, true), ANSWER);
+    const response = await until(this.#deps.clock, () => this.#offer(switchover, true), RESPONSE_WAIT);
     if (response === 'yes') {
       const accepted = await this.#accepted(switchover);
       return accepted.ok ? refusal(`standby ${standby} is the primary already: point the clients to it`) : accepted;
@@ -157,7 +157,7 @@ export class SwitchoverCoordinator {
       forMs: Math.max(waitMs, 2 * CHECK_MS),
       everyMs: CHECK_MS,
     });
-    if (wasIdle) await until(clock, () => isIdle('hold'), ANSWER);
+    if (wasIdle) await until(clock, () => isIdle('hold'), RESPONSE_WAIT);
     else if (isForced) {
       // A bulk operation that is cut off would repeat its messages in flight. It cannot finish them while publishers are blocked.
       await until(clock, async () => hasGone() || !(await tell('rest')) || !this.#hasBulkOperation(), STEP);
@@ -182,10 +182,10 @@ export class SwitchoverCoordinator {
     const { self, peers, calls, members } = this.#node;
     const findSilent = () => this.#running().find(id => id !== self && peers.link(id) === undefined);
     // A stopping node exits after its last job, for which a switchover waits, too. Group 0 ends its incarnation a moment later.
-    if (findSilent() !== undefined) await until(this.#deps.clock, () => findSilent() === undefined, ANSWER);
+    if (findSilent() !== undefined) await until(this.#deps.clock, () => findSilent() === undefined, RESPONSE_WAIT);
     const silent = findSilent();
     if (silent !== undefined) return `node ${this.#machine.members.get(silent)!.name} does not answer`;
-    const state = (await calls.call(standby, 'standby-state', null, ANSWER.forMs)) as StandbyState | undefined;
+    const state = (await calls.call(standby, 'standby-state', null, RESPONSE_WAIT.forMs)) as StandbyState | undefined;
     if (state === undefined) return `standby ${name} does not answer`;
     if (state.alarm !== undefined) return `${standbyAlarmText(name, state.alarm)}, so it would block publishers`;
     // The promoted standby is the only voter, so the time of the shards jumps to its clock (R28).
@@ -222,7 +222,7 @@ export class SwitchoverCoordinator {
     const { nodeSession } = this.#node;
     const done = (await nodeSession?.switchover({ step, node: to, clusterId })) ?? failed(NOT_SERVING);
     // A node with a lease has applied every answered change (R2).
-    const isApplied = done.ok && (await until(this.#deps.clock, () => nodeSession?.mayRoute(), ANSWER));
+    const isApplied = done.ok && (await until(this.#deps.clock, () => nodeSession?.mayRoute(), RESPONSE_WAIT));
     if (isApplied) return DONE;
     const { text } = done.ok || !('text' in done.error) ? INTERRUPTED : done.error;
     return refusal(`${text}; warren status shows whether the switchover has begun`);
@@ -239,12 +239,12 @@ export class SwitchoverCoordinator {
     return current.sealedAt > 0 ? current : undefined;
   }
 
-  /** Returns the standby's final answer, and `over` if the switchover has ended. */
+  /** Returns the standby's final response, and `over` if the switchover has ended. */
   async #offer(switchover: Switchover, isWithdrawn: boolean): Promise<'yes' | 'no' | 'over' | undefined> {
     if (this.#node.standbys.accepted !== undefined) return 'yes';
     if (this.#machine.switchovers.current?.number !== switchover.number) return 'over';
     const offer: Offer = { ...switchover, isWithdrawn };
-    const response = (await this.#node.calls.call(switchover.to, 'hand-over', offer, ANSWER.forMs)) as
+    const response = (await this.#node.calls.call(switchover.to, 'hand-over', offer, RESPONSE_WAIT.forMs)) as
       | OfferAnswer
       | undefined;
     return response === 'not-yet' ? undefined : response;

@@ -37,9 +37,9 @@ export class BegunLeases {
   async #ask(queue: QueueRecord): Ids {
     const ids = new Set<number>();
     for (const location of locationsOf(queue)) {
-      const answer = await queryLeader(this.#deps, 'lease-ids', { ...location, isPart: true }, {});
-      if (!answer.ok) return answer;
-      for (const id of answer.value) ids.add(id);
+      const response = await queryLeader(this.#deps, 'lease-ids', { ...location, isPart: true }, {});
+      if (!response.ok) return response;
+      for (const id of response.value) ids.add(id);
     }
     return succeeded(ids);
   }

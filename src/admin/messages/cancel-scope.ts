@@ -37,7 +37,7 @@ export function withoutDeadLetterQueues(
   return queues.filter(({ id }) => !ids.has(id));
 }
 
-/** Cancels a job, and chooses the queues that record the cancellation. They are `asked` in the answer. */
+/** Cancels a job, and chooses the queues that record the cancellation. They are `asked` in the response. */
 export async function cancelIn(
   deps: AskingDependencies & { readonly gateway: StatesGateway },
   queues: readonly QueueRecord[],

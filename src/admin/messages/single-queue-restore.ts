@@ -163,8 +163,8 @@ export class SingleQueueRestore {
 
   #lastNumber(publisher: number): Promise<Result<number>> {
     return this.#lastNumbers.getOrInsertComputed(publisher, async (): Promise<Result<number>> => {
-      const answer = await queryLeader(this.#deps, 'last-publish', this.#queue, { publisher }, TRIES_MAX);
-      return answer.ok ? { ok: true, value: answer.value.last?.number ?? 0 } : answer;
+      const response = await queryLeader(this.#deps, 'last-publish', this.#queue, { publisher }, TRIES_MAX);
+      return response.ok ? { ok: true, value: response.value.last?.number ?? 0 } : response;
     });
   }
 

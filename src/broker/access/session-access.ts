@@ -27,7 +27,7 @@ const GENERATED_SAMPLE = 'amq.gen-AAAAAAAAAAAAAAAAAAAAAA';
 const ALTERNATE_EXCHANGE = 'alternate-exchange';
 const DEAD_LETTER_EXCHANGE = 'x-dead-letter-exchange';
 const DEAD_LETTER_KEY = 'x-dead-letter-routing-key';
-/** The maximum number of cached answers for each permission of a connection. Beyond it, the cache is emptied. */
+/** The maximum number of cached decisions for each permission of a connection. Beyond it, the cache is emptied. */
 const REMEMBERED_MAX = 1_000;
 
 export interface SessionScope {
@@ -37,8 +37,8 @@ export interface SessionScope {
   readonly clientId?: string | undefined;
 }
 
-/** A permission with a cache of its answers. */
-class RememberedAnswers {
+/** A permission with a cache of its decisions. */
+class CachedDecisions {
   readonly #permission: Permission;
   readonly #decisions: Readonly<Record<Operation, Map<string, boolean>>> = {
     configure: new Map(),
@@ -51,19 +51,19 @@ class RememberedAnswers {
   }
 
   allows(operation: Operation, name: string): boolean {
-    const answers = this.#decisions[operation];
-    let answer = answers.get(name);
-    if (answer === undefined) {
-      if (answers.size >= REMEMBERED_MAX) answers.clear();
-      answer = this.#permission.allows(operation, name);
-      answers.set(name, answer);
+    const decisions = this.#decisions[operation];
+    let isAllowed = decisions.get(name);
+    if (isAllowed === undefined) {
+      if (decisions.size >= REMEMBERED_MAX) decisions.clear();
+      isAllowed = this.#permission.allows(operation, name);
+      decisions.set(name, isAllowed);
     }
-    return answer;
+    return isAllowed;
   }
 }
 
 /**
- * The permissions of a connection's user, which are checked before each operation. Answers are cached until permissions change. Requests
+ * The permissions of a connection's user, which are checked before each operation. Decisions are cached until permissions change. Requests
  * that RabbitMQ refuses before it checks permissions pass here, and the topology refuses them.
  */
 export class SessionAccess {
@@ -75,9 +75,9 @@ export class SessionAccess {
   readonly #refused: (reason: string) => void;
   #version = -1;
   #permission: Permission | undefined;
-  #decisions: RememberedAnswers | undefined;
+  #decisions: CachedDecisions | undefined;
   /** Topic permissions by exchange; `undefined` for an exchange without one. */
-  readonly #topics = new Map<string, RememberedAnswers | undefined>();
+  readonly #topics = new Map<string, CachedDecisions | undefined>();
   /** The exchange of the last publish, if its permission does not depend on the routing key. */
   #lastExchange: string | undefined;
   /** The value of `nextExchange` at that time. A later exchange of the same name may be a topic exchange. */
@@ -216,7 +216,7 @@ export class SessionAccess {
   }
 
   #checkTopic(
-    topic: RememberedAnswers,
+    topic: CachedDecisions,
     operation: 'write' | 'read',
     exchange: string,
     routingKey: string,
@@ -231,12 +231,12 @@ export class SessionAccess {
     return { code: 'access-refused', text };
   }
 
-  #topic(exchange: string): RememberedAnswers | undefined {
+  #topic(exchange: string): CachedDecisions | undefined {
     if (this.#topics.has(exchange)) return this.#topics.get(exchange);
     if (this.#topics.size >= REMEMBERED_MAX) this.#topics.clear();
     const { vhost, clientId } = this.#scope;
     const permission = this.#identity.topicPermission({ vhost, exchange, clientId });
-    const topic = permission && new RememberedAnswers(permission);
+    const topic = permission && new CachedDecisions(permission);
     this.#topics.set(exchange, topic);
     return topic;
   }
@@ -250,6 +250,6 @@ export class SessionAccess {
     const permission = this.#identity.permission(this.#scope.vhost);
     if (permission === this.#permission) return;
     this.#permission = permission;
-    this.#decisions = permission && new RememberedAnswers(permission);
+    this.#decisions = permission && new CachedDecisions(permission);
   }
 }

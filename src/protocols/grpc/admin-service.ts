@@ -58,7 +58,7 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
     return { code: status.INTERNAL, details: statusText(err.message) };
   };
   for (const [name, { tags, run }] of Object.entries(CALLS) as [string, AdminCalls<Run>][]) {
-    const answer = async (call: IncomingCall & { readonly request: never }): Promise<Ended> => {
+    const serve = async (call: IncomingCall & { readonly request: never }): Promise<Ended> => {
       const entered = await enterManagement(deps, call, tags);
       if (!entered.ok) return entered;
       return (
@@ -67,13 +67,13 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
       );
     };
     const handle: handleUnaryCall<never, object> = (call, callback) => {
-      answer(call).then(respondTo(callback), (err: Error) => callback(internalError(name, err)));
+      serve(call).then(respondTo(callback), (err: Error) => callback(internalError(name, err)));
     };
     implementation[name] = handle as UntypedHandleCall;
   }
-  const streaming = <Call extends Failing>(name: string, answer: (call: Call) => Promise<void>): void => {
+  const streaming = <Call extends Failing>(name: string, serve: (call: Call) => Promise<void>): void => {
     const handle = (call: Call): void => {
-      answer(call).catch((err: NodeJS.ErrnoException) => {
+      serve(call).catch((err: NodeJS.ErrnoException) => {
         // The client has left, or its request was refused, while the next one was awaited.
         if (call.cancelled && err.code === 'ERR_STREAM_PREMATURE_CLOSE') return;
         call.emit('error', err instanceof RefusedCall ? toServiceError(err.error) : internalError(name, err));
@@ -92,8 +92,8 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
     streaming(name, async (call: Conversation) => {
       const entered = await enterManagement(deps, call, []);
       if (!entered.ok) throw new RefusedCall(entered.error);
-      const answer = begin(entered.value.management);
-      await converse(call, async request => refusalOf(name, entered.value.management) ?? answer(request));
+      const serve = begin(entered.value.management);
+      await converse(call, async request => refusalOf(name, entered.value.management) ?? serve(request));
     });
   }
   streaming('callApi', async (call: ServerWritableStream<CallApiRequest, object>) => {
@@ -134,11 +134,11 @@ async function enterManagement(
   return failed(callError(status.UNAVAILABLE, 'UNAVAILABLE', NOT_SERVING.text));
 }
 
-/** Answers one request after another. The permission is checked only once, because an import may change users. */
-async function converse(call: Conversation, answer: (request: never) => Promise<Ended>): Promise<void> {
+/** Serves one request after another. The permission is checked only once, because an import may change users. */
+async function converse(call: Conversation, serve: (request: never) => Promise<Ended>): Promise<void> {
   // By default the iterator destroys its stream at the end, and the call could not be answered.
   for await (const request of call.iterator({ destroyOnReturn: false })) {
-    const ended = await answer(request as never);
+    const ended = await serve(request as never);
     if (!ended.ok) {
       call.emit('error', toServiceError(ended.error));
       return;

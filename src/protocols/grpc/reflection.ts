@@ -21,7 +21,7 @@ import { AdminService } from '../../gen/warren/v1/admin_pb.ts';
 import { BrokerService } from '../../gen/warren/v1/broker_pb.ts';
 import { grpcMethod } from '../../grpc-wire/service-methods.ts';
 
-type Answer = NonNullable<MessageInitShape<typeof ServerReflectionResponseSchema>['messageResponse']>;
+type ReflectionResponse = NonNullable<MessageInitShape<typeof ServerReflectionResponseSchema>['messageResponse']>;
 
 const SERVICES = [BrokerService, AdminService, Health];
 /** The protobuf types of error details. No service imports them, but reflection must list them so that tools can print those details. */
@@ -50,14 +50,14 @@ export function addReflection(server: Server): void {
 export class Descriptors {
   readonly #files = new Map<string, DescFile>();
   readonly #types: Registry;
-  readonly #responses = new Map<DescFile, Answer>();
+  readonly #responses = new Map<DescFile, ReflectionResponse>();
 
   constructor() {
     for (const { file } of [...SERVICES, ...ERROR_TYPES]) collect(file, this.#files);
     this.#types = createRegistry(...this.#files.values());
   }
 
-  answerTo({ case: kind, value }: ServerReflectionRequest['messageRequest']): Answer {
+  answerTo({ case: kind, value }: ServerReflectionRequest['messageRequest']): ReflectionResponse {
     if (kind === 'listServices') {
       const service = SERVICES.map(({ typeName }) => ({ name: typeName }));
       return { case: 'listServicesResponse', value: { service } };
@@ -72,7 +72,7 @@ export class Descriptors {
   }
 }
 
-function described(file: DescFile): Answer {
+function described(file: DescFile): ReflectionResponse {
   const needed = new Map<string, DescFile>();
   collect(file, needed);
   const fileDescriptorProto = [...needed.values()].map(({ proto }) => toBinary(FileDescriptorProtoSchema, proto));
