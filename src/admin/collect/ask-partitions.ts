@@ -37,8 +37,8 @@ export const RESPONSES_OF_PARTITIONS: CombinedResponses = {
   },
   'long-groups': longGroups,
   'queue-mark': async (count, request, ask) => {
-    const marks = await askAll(count, partition => ask(partition, request));
-    return marks && summaryOfPartitions(marks);
+    const summaries = await askAll(count, partition => ask(partition, request));
+    return summaries && summaryOfPartitions(summaries);
   },
   'last-publish': async (count, request, ask) => {
     const responses = await askAll(count, partition => ask(partition, request));
@@ -57,8 +57,8 @@ export const RESPONSES_OF_MOVED: CombinedResponses = {
   'failure-groups': pageOfBoth<'failure-groups'>,
   'long-groups': longGroups,
   'queue-mark': async (count, request, ask) => {
-    const marks = await askAll(count, partition => ask(partition, request));
-    return marks && { ...summaryOfPartitions(marks.toReversed()), parts: undefined, left: marks[0]!.left };
+    const summaries = await askAll(count, partition => ask(partition, request));
+    return summaries && { ...summaryOfPartitions(summaries.toReversed()), parts: undefined, left: summaries[0]!.left };
   },
 };
 

@@ -49,8 +49,8 @@ export class ProblemList {
     this.#findings = new CachedResponse(deps.clock, () => this.#findAll(), FINDINGS_KEPT_MS);
     this.#failedJobs = new CachedResponse(deps.clock, () => deps.failed.jobs());
     this.#idlePolicies = new CachedResponse(deps.clock, () => idlePolicies(deps));
-    const placesOf = (queues: readonly QueueInVhost[]): ReadonlySet<string> => new Set(queues.map(keyOf));
-    this.#failed = new CachedResponse(deps.clock, async () => placesOf(await deps.failed.all()), FAILED_KEPT_MS);
+    const keysOf = (queues: readonly QueueInVhost[]): ReadonlySet<string> => new Set(queues.map(keyOf));
+    this.#failed = new CachedResponse(deps.clock, async () => keysOf(await deps.failed.all()), FAILED_KEPT_MS);
   }
 
   /** Returns the problems, errors first. `given` is the state of the cluster, if the caller already has it. */

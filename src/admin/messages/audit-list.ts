@@ -66,10 +66,10 @@ export class AuditList {
     const { clock } = this.#deps;
     const { sinceMs = 0, untilMs } = search;
     const times = [Math.max(0, sinceMs - CLOCKS_MS), untilMs === undefined ? 0 : untilMs + LATE_MS];
-    const places = await queryLeader(this.#deps, 'stream-places', auditStream, { timesMs: times, isRange: true });
-    if (!places.ok) return places;
-    const [first, last] = places.value.since as [number, number];
-    let end = Math.min(before ?? Number.POSITIVE_INFINITY, untilMs === undefined ? places.value.end : last);
+    const offsets = await queryLeader(this.#deps, 'stream-places', auditStream, { timesMs: times, isRange: true });
+    if (!offsets.ok) return offsets;
+    const [first, last] = offsets.value.since as [number, number];
+    let end = Math.min(before ?? Number.POSITIVE_INFINITY, untilMs === undefined ? offsets.value.end : last);
     const events: AuditEvent[] = [];
     const stopMs = clock.monotonicMs() + SEARCHING_MS;
     while (end > first && events.length < countMax && clock.monotonicMs() < stopMs) {

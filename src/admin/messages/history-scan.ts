@@ -61,13 +61,13 @@ export class HistoryScan {
     margin: { readonly before: number; readonly after: number },
     search: MessageSearch,
   ): Promise<QueuedMessageRow[]> {
-    const places = await this.#places(periods.flat());
-    if (places === undefined) return [];
-    this.#first = places.first;
+    const offsets = await this.#places(periods.flat());
+    if (offsets === undefined) return [];
+    this.#first = offsets.first;
     const rows: QueuedMessageRow[] = [];
     for (let i = 0; i < periods.length; i++) {
-      const first = Math.max(places.first, places.since[2 * i]! - margin.before);
-      const end = Math.min(places.end, places.since[2 * i + 1]! + margin.after);
+      const first = Math.max(offsets.first, offsets.since[2 * i]! - margin.before);
+      const end = Math.min(offsets.end, offsets.since[2 * i + 1]! + margin.after);
       if (first < end) for (const range of this.#take(first, end)) rows.push(...(await this.#read(range, search)));
     }
     return rows;
@@ -85,9 +85,9 @@ export class HistoryScan {
   }
 
   async #places(timesMs: number[]) {
-    const places = await queryLeader(this.#deps, 'stream-places', this.#history, { timesMs });
-    if (!places.ok) this.#control.silent();
-    return places.ok ? places.value : undefined;
+    const offsets = await queryLeader(this.#deps, 'stream-places', this.#history, { timesMs });
+    if (!offsets.ok) this.#control.silent();
+    return offsets.ok ? offsets.value : undefined;
   }
 
   async #read({ first, end }: StreamRange, search: MessageSearch, bytesMax = 0): Promise<QueuedMessageRow[]> {

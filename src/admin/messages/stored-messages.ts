@@ -114,7 +114,7 @@ export class BackupReader {
     }
   }
 
-  /** Returns the queues of a place. An exchange that delays messages has one queue in each shard. */
+  /** Returns the queues of a location. An exchange that delays messages has one queue in each shard. */
   protected queuesOf({ vhost, queue: name, exchange: delaying }: BackupLocation): Result<readonly QueueRecord[]> {
     const { gateway, queries } = this.#deps;
     if (delaying === undefined) {
@@ -350,7 +350,7 @@ const isSound = (block: Uint8Array): boolean =>
   isMessageBlock(block, 0, block.length) && decodeProperties(decodeMessageBlock(block).properties) !== undefined;
 
 /**
- * Returns the deduplication ids of a queue. If the queue gets other partitions or another shard meanwhile, ids may have gone to a place that
+ * Returns the deduplication ids of a queue. If the queue gets other partitions or another shard meanwhile, ids may have gone to a location that
  * was already read, so all are read again. A restore ignores ids that it gets twice.
  */
 async function* readIds(deps: BackupReaderDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
@@ -377,7 +377,7 @@ async function* readIds(deps: BackupReaderDependencies, queue: QueueRecord): Asy
 const START: DeadLetterPosition = { queue: queueId(0), number: 0 };
 
 interface StoredDeadLetters {
-  readonly place: BackupLocation;
+  readonly location: BackupLocation;
   readonly pieces: readonly StoredPiece[];
 }
 
@@ -399,7 +399,7 @@ async function* readDeadLetters(
       }
       for (const rows of together(page.value.rows)) {
         const location = backupLocationOf(rows[0]!);
-        yield { ok: true, value: { place: location, pieces: rows.map(firstPieceOf) } };
+        yield { ok: true, value: { location, pieces: rows.map(firstPieceOf) } };
         const { queue, number, length, block } = rows.at(-1)!;
         for (let through = block.length; through < length;) {
           const wanted = { from: { queue, number }, countMax: 1, skip: through };
@@ -411,7 +411,7 @@ async function* readDeadLetters(
           const rest = next.value.rows.find(row => row.queue === queue && row.number === number);
           through = rest === undefined ? length : through + rest.block.length;
           const piece = rest && { ...GONE, block: rest.block, continues: through < length, gone: false };
-          yield { ok: true, value: { place: location, pieces: [piece ?? GONE] } };
+          yield { ok: true, value: { location, pieces: [piece ?? GONE] } };
         }
       }
       from = page.value.next;

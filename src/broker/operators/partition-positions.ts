@@ -31,7 +31,7 @@ export const positionsInPartition = <Place extends MessagePosition>(
     .map(place => ({ ...place, position: positionInPartition(place.position) }));
 
 /**
- * The places of messages that `locationsOf(queue)[i]` may have, as it counts them. Without `x-parts`, a position is in one place only, so each of
+ * The positions of messages that `locationsOf(queue)[i]` may have, as it counts them. Without `x-parts`, a position is in one location only, so each of
  * them can be asked for all.
  */
 export const positionsAt = <Place extends MessagePosition>(

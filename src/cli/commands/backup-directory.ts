@@ -29,10 +29,10 @@ export async function backUpDirectory(path: string, from: Parameters<typeof read
         return { atMs: cluster.atMs, messages, gaps: [...gapsIn(cluster)] };
       });
       if (!done.ok) throw new WrongInput(done.error);
-      for (const { place, ...gap } of done.value.gaps)
+      for (const { location, ...gap } of done.value.gaps)
         await add(
           'messages',
-          toBinary(StoreMessagesRequestSchema, create(StoreMessagesRequestSchema, { ...place, gap })),
+          toBinary(StoreMessagesRequestSchema, create(StoreMessagesRequestSchema, { ...location, gap })),
         );
       return done.value;
     }),
@@ -81,7 +81,7 @@ const sourceOf = (cluster: StoppedCluster): Source => ({
 
 interface Gap {
   /** Undefined: it may concern any queue. */
-  readonly place?: MessageLocation;
+  readonly location?: MessageLocation;
   readonly text: string;
   readonly isVolatile?: true;
 }
@@ -90,15 +90,15 @@ interface Gap {
 function* gapsIn(cluster: StoppedCluster): Generator<Gap> {
   const { absentShards, doubtfulLogs, lostEntries, lostBodies, wasCatchingUp } = cluster.damage;
   for (const queue of queuesOf(cluster)) {
-    const [share, place] = [cluster.shareOf(queue), { vhost: queue.vhost, queue: queue.name }];
-    if (share === 'none') yield { place, text: `the directory does not have the messages of ${nameOf(queue)}` };
-    if (share === 'some') yield { place, text: `the directory has only some partitions of ${nameOf(queue)}` };
+    const [share, location] = [cluster.shareOf(queue), { vhost: queue.vhost, queue: queue.name }];
+    if (share === 'none') yield { location, text: `the directory does not have the messages of ${nameOf(queue)}` };
+    if (share === 'some') yield { location, text: `the directory has only some partitions of ${nameOf(queue)}` };
     if (share === 'volatile')
-      yield { place, text: `${nameOf(queue)} is not durable: its messages were only in memory`, isVolatile: true };
+      yield { location, text: `${nameOf(queue)} is not durable: its messages were only in memory`, isVolatile: true };
   }
-  for (const place of absentShards > 0 ? delayingExchangesOf(cluster) : []) {
-    const text = `the directory may lack delayed messages of exchange '${place.exchange}' in vhost '${place.vhost}'`;
-    yield { place, text: printable(text) };
+  for (const location of absentShards > 0 ? delayingExchangesOf(cluster) : []) {
+    const text = `the directory may lack delayed messages of exchange '${location.exchange}' in vhost '${location.vhost}'`;
+    yield { location, text: printable(text) };
   }
   if (wasCatchingUp)
     yield { text: 'the standby was catching up: its queues are from different times, and may be incomplete' };

@@ -453,7 +453,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     const { 'x-deduplication-header': idHeader = ID_HEADER, 'x-group-header': groupHeader } = this.#arguments;
     const { 'x-max-priority': maxPriority, 'x-queue-type': type } = this.#arguments;
     const headers = { ...given };
-    // A handler may pass on its own headers. With the mark of a probe, the new job would never reach its last attempt.
+    // A handler may pass on its own headers. With the header of a probe, the new job would never reach its last attempt.
     if (headers[PROBE_HEADER] === true) delete headers[PROBE_HEADER];
     addRetryHeaders(headers, options);
     if (attempts !== undefined) this.#checkAttempts(attempts);

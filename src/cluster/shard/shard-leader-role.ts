@@ -94,7 +94,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   /** Nodes that attached before this leader was ready to serve. */
   readonly #early = new Map<NodeId, { readonly request: AttachRequest; readonly link: ShardLink }>();
   #isServing = false;
-  #lastMark = 0;
+  #lastSampleIndex = 0;
   /** Names that group 0 is removing, until the removal is applied here. */
   readonly #removals = new Set<QueueId>();
   /** The last version that was proposed in this term. */
@@ -446,9 +446,9 @@ export class ShardLeaderRole implements ShardLeaderPort {
   /** Makes the replicas compare their hashes (R22). */
   #compareHashes(): void {
     const sample = this.#deps.machine.latestHashSample;
-    if (sample === undefined || sample.index <= this.#lastMark) return;
+    if (sample === undefined || sample.index <= this.#lastSampleIndex) return;
     if (this.#propose(out => writeCommand(out, { kind: 'check', index: sample.index, hash: sample.hash })))
-      this.#lastMark = sample.index;
+      this.#lastSampleIndex = sample.index;
   }
 
   #propose(write: (out: ByteWriter) => void, commandCount = 1): boolean {

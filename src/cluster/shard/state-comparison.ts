@@ -22,7 +22,7 @@ import { FrameKind } from '../../replication/transport/frames.ts';
 /** The time after which an unanswered question is repeated: a busy shard forgets its hashes within seconds. */
 const REPEAT_MS = 200;
 
-const hashFrame = record({ index: number('u48'), hash: number('u32'), isQuestion: flag });
+const hashFrame = record({ index: number('u48'), hash: number('u32'), isQuery: flag });
 
 /** The part of a replica that the comparison needs. */
 export interface ComparedReplica {
@@ -76,7 +76,7 @@ export class StateComparison {
   }
 
   received(from: NodeId, group: GroupId, payload: Uint8Array): void {
-    const { index, hash, isQuestion: isQuery } = decoded(hashFrame, payload);
+    const { index, hash, isQuery } = decoded(hashFrame, payload);
     const replica = this.#deps.replica(group);
     const own = replica?.machine.hashSampleOf(index);
     // A replica that is being filled has no vote, and therefore must not help to outvote another one.
@@ -128,7 +128,7 @@ export class StateComparison {
   }
 
   #send(to: NodeId, group: GroupId, { index, hash }: HashSample, isQuery: boolean): void {
-    this.#deps.send(to, FrameKind.stateHash, group, encoded(hashFrame, { index, hash, isQuestion: isQuery }));
+    this.#deps.send(to, FrameKind.stateHash, group, encoded(hashFrame, { index, hash, isQuery }));
   }
 }
 

@@ -65,10 +65,10 @@ export class Deletion extends TaskRun<TakenMessage> {
   /** False: the worker must stop. */
   async #removeAll(queue: QueueRecord, summary: QueueSummary): Promise<boolean> {
     const { count = Number.POSITIVE_INFINITY } = this.#request;
-    for await (const places of this.#positionsIn(queue, summary)) {
+    for await (const positions of this.#positionsIn(queue, summary)) {
       const left = count - this.done!;
       if (left <= 0) break;
-      const some = places.slice(0, left);
+      const some = positions.slice(0, left);
       const removed = await this.responseTo(() => removeFromPartitions(this.gateway, queue, some));
       if (removed === undefined) return false;
       this.#removed += removed;
@@ -87,10 +87,10 @@ export class Deletion extends TaskRun<TakenMessage> {
       summary,
       this.#request,
     ).entries()) {
-      for await (const places of wantedPositions({ ...partition, isPart }, request, deps, doubted)) {
+      for await (const positions of wantedPositions({ ...partition, isPart }, request, deps, doubted)) {
         yield queue.siblings === undefined
-          ? places
-          : places.map(place => ({ ...place, position: positionInQueue(i, place.position) }));
+          ? positions
+          : positions.map(place => ({ ...place, position: positionInQueue(i, place.position) }));
       }
     }
   }

@@ -45,8 +45,8 @@ export async function* readMessages(source: BackupSource, request: ReadMessagesR
 export async function* readDeadLetters({ stored }: BackupSource, { withJobStates }: ReadDeadLettersRequest) {
   for await (const letters of stored.readDeadLetters()) {
     if (!letters.ok) throw new RefusedCall(fromBrokerError(letters.error));
-    const { place, pieces } = letters.value;
-    const { vhost, exchange, deadLetters } = place;
+    const { location, pieces } = letters.value;
+    const { vhost, exchange, deadLetters } = location;
     yield {
       vhost,
       ...(exchange === undefined ? {} : { exchange }),
