@@ -6,7 +6,7 @@ import type { QueueRecord } from '../../records/topology-records.ts';
 import type { Target } from './targets.ts';
 
 /**
- * A cancellation marks its job in all queues, but a new submission reaches only its own (`queue/rules/settling/cancellation.ts`). So a
+ * A cancellation is recorded in all queues, but a new submission reaches only its own (`queue/rules/settling/cancellation.ts`). So a
  * marked queue does not know whether a retry or a dead letter belongs to the cancelled job or to the new one. It stores nothing, and answers
  * `cancelled`. The node then asks the other queues whether they have lifted that cancellation, and publishes the message again with the
  * answer. A submission is committed before its job runs, so the answer includes it. The publisher has no confirm until then.
