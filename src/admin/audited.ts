@@ -59,6 +59,7 @@ const auditedGateway = (gateway: Gateway, by: Actor): Gateway => ({
   defaultQueueType: gateway.defaultQueueType,
   router: gateway.router,
   unpermittedPublishers: gateway.unpermittedPublishers,
+  seenBreaks: gateway.seenBreaks,
   home: home => gateway.home(home),
   changed: () => gateway.changed(),
   nextConsumerId: () => gateway.nextConsumerId(),

@@ -1,5 +1,5 @@
 import type { ConfigurationProblem } from '../broker/operators/node-facts.ts';
-import type { Config } from './config/config.ts';
+import { type Config, hasSecret } from './config/config.ts';
 import type { TlsIdentity } from './tls/identity.ts';
 
 const SECOND_SECRET: ConfigurationProblem = {
@@ -12,3 +12,11 @@ export const accessProblems = ({ secondSecret }: Config, identity: TlsIdentity |
   ...(identity?.problems() ?? []),
   ...(secondSecret === '' ? [] : [SECOND_SECRET]),
 ];
+
+/** Release 1.1.0 let a single node admit others without a secret. `members` has the names of all nodes and standbys. */
+export function unlinkedProblems(config: Config, members: readonly string[]): ConfigurationProblem[] {
+  const others = members.filter(name => name !== config.nodeName);
+  if (hasSecret(config) || others.length === 0) return [];
+  const text = `has no "secret" of at least 16 characters, and therefore no link to ${others.join(', ')}`;
+  return [{ level: 'error', text, next: 'give all nodes and standbys the same secret, and restart them' }];
+}

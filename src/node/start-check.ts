@@ -1,8 +1,10 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, resolve } from 'node:path';
+import type { Formation } from '../cluster/metadata/formation.ts';
 import type { Logger } from '../lib/logger.ts';
 import { failed, type Result, succeeded } from '../lib/result.ts';
+import { VERSIONS } from '../lib/versions.ts';
 import { PORT_NAMES, socketsOf } from './config/client-ports.ts';
 import { type Config, hasSecret } from './config/config.ts';
 import { givenDefinitions } from './definitions/definitions-file.ts';
@@ -33,7 +35,24 @@ export async function checkStart(config: Config, logger: Logger): Promise<Result
   const addresses = await listenAddresses(config.listen, { logger }, config.pod);
   if (!addresses.ok) return addresses;
   const checked = await checkPorts(config, addresses.value);
-  return checked.ok && definitionsFault ? succeeded([definitionsFault, ...checked.value]) : checked;
+  if (!checked.ok) return checked;
+  return succeeded([definitionsFault ?? [], upgradeSteps(config, stored.value.formation), checked.value].flat());
+}
+
+/** The steps that a node with data of an earlier release needs, although it would start. */
+function upgradeSteps(config: Config, formation: Formation | undefined): string[] {
+  if (formation === undefined || formation.version >= VERSIONS.v2_0_0) return [];
+  if (hasSecret(config)) {
+    return config.tls.nodes === 'off'
+      ? ['"tls.nodes" is off, so the links between nodes stay unencrypted; remove the setting after the upgrade']
+      : [];
+  }
+  const others = formation.members.map(({ name }) => name).filter(name => name !== config.nodeName);
+  const step =
+    'if its cluster still has other nodes, give all of them the same secret, and restart them before the upgrade';
+  return others.length === 0
+    ? []
+    : [`without a "secret", this node will have no link to ${others.join(', ')}; ${step}`];
 }
 
 /** Returns an error if the directory cannot be used. The start creates it, so its parent must be writable. */

@@ -4,6 +4,7 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
+import { runHere } from '../harness/nodes/run-warren.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -31,6 +32,10 @@ it('a node without a secret of 16 characters serves its clients, and neither tak
     await cluster.serving(primary);
     await expect(once(connect(port, '127.0.0.1'), 'connect')).rejects.toThrow('ECONNREFUSED');
     expect(readFileSync(cluster.logFile(primary), 'utf8')).toContain(`no link to ${standby}: this node has no`);
+    const { out } = await runHere(['status', '--address', `127.0.0.1:${cluster.nodes[0]!.grpc}`]);
+    expect(out).toContain(
+      `error: node ${primary} has no "secret" of at least 16 characters, and therefore no link to ${standby}`,
+    );
     await cluster.stopNode(primary);
   }
   expect(calls).toBe(0);

@@ -13,6 +13,7 @@ import type { FailedQueues } from './failed-queues.ts';
 import { findingsIn } from './findings.ts';
 import { idlePolicies } from './idle-policies.ts';
 import { type PlacedFinding, problemsOf } from './problems.ts';
+import { upgradeBreaks } from './upgrade-breaks.ts';
 
 /** The maximum number of findings in all vhosts, and how long they are cached, because each search checks every queue and binding. */
 const FINDINGS_MAX = 1_000;
@@ -26,7 +27,7 @@ const keyOf = ({ vhost, name }: QueueInVhost): string => JSON.stringify([vhost, 
 
 interface ProblemListDependencies {
   readonly failed: Pick<FailedQueues, 'all' | 'ends' | 'jobs'>;
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'router' | 'parameters'>;
+  readonly gateway: Pick<ClusterGateway, 'version' | 'topology' | 'settings' | 'router' | 'parameters'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly agreedMs: () => number;
   readonly nextTurn: () => Promise<void>;
@@ -39,8 +40,8 @@ export class ProblemList {
   readonly #findings: CachedResponse<readonly PlacedFinding[]>;
   readonly #failed: CachedResponse<ReadonlySet<string>>;
   readonly #failedJobs: CachedResponse<readonly FailedJobs[]>;
-  readonly #idlePolicies: CachedResponse<readonly Problem[]>;
-  /** The version of the parameters that `#idlePolicies` reflects. */
+  readonly #ofParameters: CachedResponse<readonly Problem[]>;
+  /** The version of the parameters that `#ofParameters` reflects. */
   #policyVersion = 0;
 
   constructor(deps: ProblemListDependencies, state: () => Promise<ClusterState>) {
@@ -48,7 +49,10 @@ export class ProblemList {
     this.#state = state;
     this.#findings = new CachedResponse(deps.clock, () => this.#findAll(), FINDINGS_KEPT_MS);
     this.#failedJobs = new CachedResponse(deps.clock, () => deps.failed.jobs());
-    this.#idlePolicies = new CachedResponse(deps.clock, () => idlePolicies(deps));
+    this.#ofParameters = new CachedResponse(deps.clock, async () => [
+      ...(await upgradeBreaks(deps)),
+      ...(await idlePolicies(deps)),
+    ]);
     const keysOf = (queues: readonly QueueInVhost[]): ReadonlySet<string> => new Set(queues.map(keyOf));
     this.#failed = new CachedResponse(deps.clock, async () => keysOf(await deps.failed.all()), FAILED_KEPT_MS);
   }
@@ -66,9 +70,9 @@ export class ProblemList {
     // The state contains the numbers of messages. `failed.all` would leave out queues whose leader does not answer.
     const ends = new Set((await this.#deps.failed.ends()).map(keyOf));
     const isEnd = (queue: QueueInVhost): boolean => ends.has(keyOf(queue));
-    if (this.#policyVersion !== gateway.parameters.version) this.#idlePolicies.forget();
+    if (this.#policyVersion !== gateway.parameters.version) this.#ofParameters.forget();
     this.#policyVersion = gateway.parameters.version;
-    const problems = [...state.problems, ...(await this.#idlePolicies.get())];
+    const problems = [...state.problems, ...(await this.#ofParameters.get())];
     return problemsOf({ ...state, problems }, await this.#findings.get(), isEnd, work);
   }
 

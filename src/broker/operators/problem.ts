@@ -95,6 +95,16 @@ export const formatCount = (number: number): string => number.toLocaleString('en
 export const messagesText = (number: number): string =>
   number === 1 ? '1 message' : `${formatCount(number)} messages`;
 
+/** The maximum number of names in `listText`. */
+const NAMES_MAX = 20;
+
+/** Returns a text such as "queues a, b in virtual host shop". */
+export function listText(noun: string, names: readonly string[], vhost: string): string {
+  const more = names.length > NAMES_MAX ? ` and ${formatCount(names.length - NAMES_MAX)} more` : '';
+  const list = `${names.toSorted().slice(0, NAMES_MAX).join(', ')}${more}`;
+  return `${noun}${names.length === 1 ? '' : 's'} ${list}${vhost === '/' ? '' : ` in virtual host ${vhost}`}`;
+}
+
 /** Returns a time in the form that the web UI finds in the text. */
 export const timeText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z/, 'Z');
 

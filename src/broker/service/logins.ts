@@ -12,6 +12,8 @@ export interface LoginDependencies {
   readonly sources: readonly IdentitySource[];
   /** Logs why a login was refused, because clients do not get the reason. */
   readonly loginRefused: (peerAddress: string, reason: string) => void;
+  /** Called when a user who must be local is refused, although the password is right. */
+  readonly refusedAsRemote?: (user: string, peerAddress: string) => void;
   readonly monotonicMs: () => number;
   /** Calls the callback once, after the delay. */
   readonly after: (delayMs: number, callback: () => void) => void;
@@ -64,6 +66,7 @@ export class Logins {
     if (!known.ok) return known;
     const { name } = known.value;
     if (!this.#loopbackUsers.includes(name) || this.#deps.isLoopback(peerAddress)) return known;
+    this.#deps.refusedAsRemote?.(name, peerAddress);
     const remedy =
       "a proxy and a page of another site are not local; create another user with 'warren users add' on the node's machine or in its container, or remove this one from the setting 'loopbackUsers'";
     const text = `user '${name}' can only connect via localhost: ${remedy}`;

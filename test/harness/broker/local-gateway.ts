@@ -5,6 +5,7 @@ import { NodeLoad } from '../../../src/broker/access/load.ts';
 import { UnpermittedPublishers } from '../../../src/broker/access/unpermitted-publishers.ts';
 import type { ClusterGateway, Home } from '../../../src/broker/gateway/gateway.ts';
 import { QueueSettings } from '../../../src/broker/gateway/queue-settings.ts';
+import { SeenBreaks } from '../../../src/broker/gateway/seen-breaks.ts';
 import type { ParameterCommand } from '../../../src/broker/policies/parameter-commands.ts';
 import { Parameters } from '../../../src/broker/policies/parameters.ts';
 import type { Result } from '../../../src/broker/port/broker.ts';
@@ -69,6 +70,7 @@ export class LocalGateway implements ClusterGateway {
   readonly access = new AccessControl({ beforeAccessChange: () => {} });
   readonly load = new NodeLoad(() => 0);
   readonly unpermittedPublishers = new UnpermittedPublishers();
+  readonly seenBreaks = new SeenBreaks(() => this.version);
   readonly clock = new ManualClock();
   readonly #homes = new Map<QueueHome['kind'], LocalHome>();
   /** These kinds of home have no leader for now, so their queues get no answers. */

@@ -6,8 +6,10 @@ import { type JobFields, TRACKED_ID } from '../../../message/message-block.ts';
 import { withOwnId } from '../../../message/own-id.ts';
 import { decodeProperties, messageIdOf } from '../../../message/properties.ts';
 import { hasJobIds } from '../../../queue/commands/queue-config.ts';
+import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { Publish } from '../../port/broker.ts';
 import { type BrokerError, notBeforeUpgrade } from '../../port/broker-error.ts';
+import type { Route } from '../../routing/router.ts';
 import type { RoutePlan } from './targets.ts';
 
 /**
@@ -40,6 +42,15 @@ export function withKeyApart(
     isKeyed: true,
     keepsLast,
   };
+}
+
+/** Until the upgrade is finished, the key stays the id. `warren status` names the queues whose handlers may rely on that. */
+export function noteSharedId(gateway: Pick<ClusterGateway, 'version' | 'settings' | 'seenBreaks'>, route: Route): void {
+  if (gateway.version >= VERSIONS.v2_0_0) return;
+  for (const queue of route) {
+    if (gateway.settings.of(queue).track !== undefined)
+      gateway.seenBreaks.note({ kind: 'keyed-job', vhost: queue.vhost, name: queue.name });
+  }
 }
 
 /** Refuses a publish with `keepsLast` unless all of its queues will follow that. */

@@ -1,4 +1,4 @@
-import { badRequest } from './refusal.ts';
+import { StrictRefusal } from './refusal.ts';
 
 /** Decodes UTF-8, whole or in parts. Other bytes are refused, because a wrong guess would silently change names and passwords. */
 export class BodyDecoder {
@@ -17,7 +17,7 @@ export class BodyDecoder {
     try {
       return this.#decoder.decode(bytes, { stream });
     } catch {
-      throw badRequest('the body is not valid UTF-8; if it comes from a file, save it as UTF-8');
+      throw new StrictRefusal('the body is not valid UTF-8; if it comes from a file, save it as UTF-8');
     }
   }
 }

@@ -35,6 +35,13 @@ export class Unauthenticated extends Refusal {
   }
 }
 
+/** Input that release 1.1.0 ignored or replaced. `warren status` reports it until the upgrade is finished. */
+export class StrictRefusal extends Refusal {
+  constructor(reason: string) {
+    super(400, 'bad_request', reason);
+  }
+}
+
 const NOT_AUTHORISED = 'not_authorised';
 
 /** `missing` is an error, or follows "there is no". The text is exactly RabbitMQ's, because tools compare it. Command lines print what is missing. */

@@ -7,7 +7,7 @@ import { nearestName } from '../../../lib/near-names.ts';
 import { shortened } from '../../../message/text.ts';
 import type { Call } from './endpoint.ts';
 import { type BodyCheck, flag } from './fields.ts';
-import { badRequest } from './refusal.ts';
+import { StrictRefusal } from './refusal.ts';
 
 /** Query parameters by name. `needs` is another parameter without which this one has no effect. */
 export type QueryParameters = Readonly<
@@ -27,7 +27,7 @@ function unknown(kind: string, prefix: string, name: string, known: readonly str
   const near = nearestName(name, known);
   const all = known.length === 0 ? 'the request takes none' : `the ${kind}s are ${known.join(', ')}`;
   const hint = advice ?? (near === undefined ? all : `did you mean '${near}'?`);
-  return badRequest(`unknown ${kind} '${prefix}${shortened(name, NAME_BYTES_MAX)}'; ${hint}`);
+  return new StrictRefusal(`unknown ${kind} '${prefix}${shortened(name, NAME_BYTES_MAX)}'; ${hint}`);
 }
 
 /** Throws a `Refusal` for a query parameter that is unknown or cannot take effect. */
@@ -37,7 +37,7 @@ export function checkQuery(query: Call['query'], known: QueryParameters): void {
     const [type, , needs] = known[name]!;
     if (type === 'boolean' && !flag(value, name)) continue;
     if (needs !== undefined && (query[needs] ?? 'false') === 'false')
-      throw badRequest(`the query parameter '${name}' has no effect without '${needs}'`);
+      throw new StrictRefusal(`the query parameter '${name}' has no effect without '${needs}'`);
   }
 }
 
@@ -73,7 +73,7 @@ export function checkBulkFields(body: unknown, prefix = ''): void {
   for (const [name, value] of Object.entries(body)) {
     const isEmpty = NEVER_EMPTY.has(name) && (value === '' || (Array.isArray(value) && value.length === 0));
     if (isEmpty || (value === null && name !== 'after'))
-      throw badRequest(
+      throw new StrictRefusal(
         `the field '${prefix}${name}' is ${isEmpty ? 'empty' : 'null'}; give it a value, or leave it out`,
       );
     if (name === 'also' && Array.isArray(value))
