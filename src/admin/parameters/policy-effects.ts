@@ -8,6 +8,7 @@ import type { ParametersView } from '../../broker/policies/parameters.ts';
 import { type Selection, selectionOf } from '../../broker/policies/policies.ts';
 import { queueSettingsOf } from '../../broker/policies/queue-settings.ts';
 import type { ExchangeRecord, QueueRecord } from '../../broker/records/topology-records.ts';
+import type { TopologyView } from '../../broker/topology/topology.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { queueOfFailed } from '../../message/failed-queue.ts';
@@ -41,10 +42,7 @@ export interface Effect {
 export interface EffectDependencies {
   readonly gateway: {
     readonly parameters: ParametersView;
-    readonly topology: {
-      queues(vhost: string): readonly QueueRecord[];
-      exchanges(vhost: string): readonly ExchangeRecord[];
-    };
+    readonly topology: TopologyView;
   };
   readonly count: (queues: readonly QueueId[]) => Promise<ReadonlyMap<QueueId, QueueStatistics>>;
   readonly countPartitions: (queue: QueueRecord) => Promise<readonly (QueueStatistics | undefined)[]>;
@@ -74,15 +72,16 @@ export async function effectsOf(
   all: readonly SettingsChange[],
   isStepwise = false,
 ): Promise<Effect[]> {
-  const { parameters, topology } = deps.gateway;
+  const { gateway } = deps;
+  const { parameters, topology } = gateway;
   const changes = all.filter(({ component }) => component !== JOB_SETTINGS);
   const jobs = new Map(all.flatMap(one => (one.component === JOB_SETTINGS ? [[one.name, one]] : [])));
   const keys = new Set(changes.map(parameterKey));
   const isChanged = (policy: Parameter): boolean => keys.has(parameterKey(policy));
   const present = parameters.policiesOf(vhost);
   const added = changes.flatMap(({ value, ...key }) => (value === undefined ? [] : { ...key, value }));
-  const today = settingsBy(parameters, present);
-  const then = settingsBy(parameters, [...present.filter(policy => !isChanged(policy)), ...added], queue => {
+  const today = settingsBy(gateway, present);
+  const then = settingsBy(gateway, [...present.filter(policy => !isChanged(policy)), ...added], queue => {
     const change = jobs.get(queue.name);
     if (change === undefined) return parameters.jobSettings(queue);
     if (change.value === undefined) return undefined;
@@ -94,7 +93,7 @@ export async function effectsOf(
   const news = added.flatMap(policy => selectionOf(policy) ?? []);
   const turns = turnsOf(deps);
   const effects: Effect[] = [];
-  const argumentsBetween = isStepwise ? stepsOf(parameters, present, added) : () => [];
+  const argumentsBetween = isStepwise ? stepsOf(gateway, present, added) : () => [];
   const uncounted = new Map<QueueRecord, Course & { readonly at: number }>();
   for (const record of topology.queues(vhost)) {
     if (turns.isOver) await turns.pause();
@@ -146,7 +145,7 @@ async function lossesIn(
 }
 
 /** Returns a function that gives the arguments of a queue after each new policy that concerns it, except after the last one. */
-function stepsOf(parameters: ParametersView, present: readonly Parameter[], added: readonly Parameter[]) {
+function stepsOf(gateway: EffectDependencies['gateway'], present: readonly Parameter[], added: readonly Parameter[]) {
   const entryOf = (policy: Parameter) => ({ key: parameterKey(policy), policy, selection: selectionOf(policy) });
   const [olds, news] = [present.map(entryOf), added.map(entryOf)];
   return (queue: QueueRecord): FieldTable[] => {
@@ -155,27 +154,31 @@ function stepsOf(parameters: ParametersView, present: readonly Parameter[], adde
     const steps = news.filter(({ key, selection }) => own.has(key) || selection?.hasQueue(queue));
     return steps.slice(0, Math.min(steps.length - 1, STEPS_MAX)).map(({ key, policy }) => {
       own.set(key, policy);
-      return inForce(sideOf(settingsBy(parameters, [...own.values()]), queue));
+      return inForce(sideOf(settingsBy(gateway, [...own.values()]), queue));
     });
   };
 }
 
 /** The settings that follow from these policies. They stay the same if another operator changes policies in the meantime. */
 export const settingsBy = (
-  parameters: ParametersView,
+  { parameters, topology }: EffectDependencies['gateway'],
   policies: readonly Parameter[],
   jobSettings: ParametersView['jobSettings'] = queue => parameters.jobSettings(queue),
 ): QueueSettings =>
-  new QueueSettings({
-    version: 0,
-    clusterVersion: parameters.clusterVersion,
-    revisionOf: () => 0,
-    hasPolicies: () => policies.length > 0,
-    policiesOf: () => policies,
-    get: key => parameters.get(key),
-    list: () => parameters.list(),
-    jobSettings,
-  });
+  new QueueSettings(
+    {
+      version: 0,
+      clusterVersion: parameters.clusterVersion,
+      revisionOf: () => 0,
+      hasPolicies: () => policies.length > 0,
+      policiesOf: () => policies,
+      get: key => parameters.get(key),
+      list: () => parameters.list(),
+      jobSettings,
+    },
+    undefined,
+    () => topology,
+  );
 
 const sideOf = (settings: QueueSettings, queue: QueueRecord): Side => ({
   matched: settings.policies.ofQueue(queue),

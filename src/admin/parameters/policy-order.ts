@@ -119,7 +119,7 @@ async function harmsIn({ gateway }: OrderDependencies, turns: Slices, vhost: str
     seen.add(likeness);
     const policiesWith = (isSet: (key: string) => boolean): Policies => {
       const own = keys.flatMap(key => (isSet(key) ? news.get(key) : undefined) ?? olds.get(key) ?? []);
-      return settingsBy(parameters, own).policies;
+      return settingsBy(gateway, own).policies;
     };
     const harmBy = target.between(
       policiesWith(() => false),

@@ -10,12 +10,11 @@ import type { ParametersView } from '../policies/parameters.ts';
 import type { Policies } from '../policies/policies.ts';
 import { DEFAULT_EXCHANGE } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
-import type { Router } from '../routing/router.ts';
+import { possibleQueues } from '../routing/possible-queues.ts';
 import type { TopologyView } from '../topology/topology.ts';
 
 export interface RoutesGateway {
   readonly topology: TopologyView;
-  readonly router: Pick<Router, 'possibleQueues'>;
   readonly parameters: ParametersView;
   readonly settings: { readonly policies: Policies; of(queue: QueueRecord): QueueConfig };
 }
@@ -110,12 +109,15 @@ function departureOf({ topology, settings }: RoutesGateway, sender: Sender, arri
 }
 
 /** Undefined if the dead letter can name any queue. */
-function arrivalsOf({ router }: RoutesGateway, vhost: string, departure: Departure): Arrival[] | undefined {
+function arrivalsOf({ topology }: RoutesGateway, vhost: string, departure: Departure): Arrival[] | undefined {
   const { exchange, keys, hasOwnersKey } = departure;
   if (exchange === DEFAULT_EXCHANGE) return keys?.map(queue => ({ queue, keys, isLed: departure.isLed, hasOwnersKey }));
-  return router
-    .possibleQueues(vhost, exchange, keys)
-    .map(({ name }) => ({ queue: name, keys, isLed: true, hasOwnersKey }));
+  return possibleQueues(topology, vhost, exchange, keys).map(({ name }) => ({
+    queue: name,
+    keys,
+    isLed: true,
+    hasOwnersKey,
+  }));
 }
 
 /** The job queues that a user may write, for work that goes on without the user. It is stored as JSON, in the shorter form. */

@@ -26,6 +26,7 @@ import { DEFAULT_EXCHANGE } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { delayQueueConfig, isDelayQueue } from '../topology/delay-queues.ts';
 import { historyQueue, historyRefusal } from '../topology/history-queues.ts';
+import type { TopologyView } from '../topology/topology.ts';
 
 interface CachedSettings {
   readonly config: QueueConfig;
@@ -45,10 +46,10 @@ export class QueueSettings {
   readonly #clusterVersion: () => number;
 
   /** `version` returns the version of the cluster. */
-  constructor(parameters: SettingParameters, version = () => NEWEST_VERSION) {
+  constructor(parameters: SettingParameters, version = () => NEWEST_VERSION, topology?: () => TopologyView) {
     this.#clusterVersion = version;
     this.#parameters = parameters;
-    this.policies = new Policies(parameters);
+    this.policies = new Policies(parameters, topology);
   }
 
   /** Changes whenever the settings of a queue may have changed. */

@@ -42,7 +42,7 @@ export interface Setting {
 }
 
 export const DEAD_LETTER_EXCHANGE = 'dead-letter-exchange';
-const DEAD_LETTER_ROUTING_KEY = 'dead-letter-routing-key';
+export const DEAD_LETTER_ROUTING_KEY = 'dead-letter-routing-key';
 
 const settingsIn = (component: PolicyComponent, policy: Policy | undefined): Setting[] =>
   Object.entries(policy?.definition ?? {}).map(([key, value]) => ({

@@ -1,7 +1,7 @@
 /**
  * A pattern such as `^reports` also matches `reports.failed`, whose jobs its author rarely means. So a policy that matches a job queue
  * gives its `NAME.failed` no setting that removes messages. A policy that matches only `NAME.failed` applies in full. The same
- * holds for another queue that a policy names as the target of the job queue's dead letters.
+ * holds for any other queue that gets the job queue's dead letters (`failed-job-targets.ts`).
  */
 import { type FieldTable, textOf } from '../../message/field-table.ts';
 import { queueType } from '../arguments/queue-type.ts';
@@ -11,12 +11,6 @@ import { type Policy, withoutKeys } from './policy.ts';
 const LENGTH_KEYS = ['max-length', 'max-length-bytes'];
 /** `overflow` and the strategy would let the limits of other policies delete messages. */
 const REMOVING_KEYS = ['message-ttl', 'expires', 'delivery-limit', 'overflow', 'dead-letter-strategy'];
-
-/** The queue to which a policy sends dead letters through the default exchange. */
-export function deadLetterQueueOf({ definition }: Policy): string | undefined {
-  const { 'dead-letter-exchange': exchange = '', 'dead-letter-routing-key': key } = definition;
-  return exchange === '' && typeof key === 'string' ? key : undefined;
-}
 
 /** The policies of a `NAME.failed` with these arguments. `matchesSource` returns whether a policy's pattern matches `NAME`. */
 export function ofFailedQueue(

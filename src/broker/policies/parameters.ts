@@ -3,7 +3,6 @@ import { queueOfFailed } from '../../message/failed-queue.ts';
 import type { Result } from '../port/broker.ts';
 import { invalid } from '../port/broker-error.ts';
 import { BUCKETS } from '../records/buckets.ts';
-import { deadLetterQueueOf } from './failed-queue-policies.ts';
 import type { ParameterCommand } from './parameter-commands.ts';
 import {
   ADDITIVE_POLICY,
@@ -15,7 +14,6 @@ import {
   parameterKey,
   QUEUE_SETTINGS,
 } from './parameter-records.ts';
-import { parsePolicy } from './policy.ts';
 
 /** Limits of the replicated state. Policies have a lower one, because all of them are compared with the names of queues. */
 const PARAMETERS_MAX = 10_000;
@@ -236,16 +234,8 @@ export class Parameters {
     this.#changes++;
     this.#observer.beforeParameterChange(parameterBucket(key), this.get(key), after);
     if (!this.#isPolicy(key) && !this.#isOfQueue(key)) return;
-    if (key.component !== JOB_SETTINGS || this.clusterVersion < VERSIONS.v2_0_0 || this.#mayProtectOthers(key))
-      this.settingsChanged(key.vhost!);
+    if (key.component !== JOB_SETTINGS || this.clusterVersion < VERSIONS.v2_0_0) this.settingsChanged(key.vhost!);
     else this.#jobSettingsChanged(key.vhost!, key.name, after === undefined);
-  }
-
-  /** A new job queue changes the settings of the queues to which policies send its failed jobs (`failed-queue-policies.ts`). */
-  #mayProtectOthers(key: ParameterKey): boolean {
-    if (this.get(key) !== undefined) return false;
-    const policies = this.policiesOf(key.vhost!).flatMap(policy => parsePolicy(policy) ?? []);
-    return policies.some(policy => deadLetterQueueOf(policy) !== undefined);
   }
 
   /** The virtual host takes over the count of removed settings, so that no revision falls. */

@@ -5,15 +5,23 @@ import { type QueueType, queueType } from '../arguments/queue-type.ts';
 import { isClaim } from '../internal/claim-names.ts';
 import { LONG_RETAINED_PREFIX, RETAINED_PREFIX, WILLS_PREFIX } from '../internal/mqtt-queues.ts';
 import type { ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
+import type { TopologyView } from '../topology/topology.ts';
 import { ofBatchQueue } from './batch-queue-policies.ts';
-import { effectiveArguments, effectiveDefinition, type Matched, type SettingSource } from './effective-settings.ts';
-import { deadLetterQueueOf, ofFailedQueue } from './failed-queue-policies.ts';
+import {
+  DEAD_LETTER_EXCHANGE,
+  DEAD_LETTER_ROUTING_KEY,
+  effectiveArguments,
+  effectiveDefinition,
+  type Matched,
+  type SettingSource,
+} from './effective-settings.ts';
+import { FailedJobTargets } from './failed-job-targets.ts';
+import { ofFailedQueue } from './failed-queue-policies.ts';
 import { isForBatches, jobSettingsFault, jobSettingsOf } from './job-settings.ts';
 import { type JsonObject, parseJson } from './json-value.ts';
 import { withKeptFailed } from './kept-failed-jobs.ts';
 import {
   ADDITIVE_POLICY,
-  JOB_SETTINGS,
   OPERATOR_POLICY,
   type Parameter,
   POLICY,
@@ -37,7 +45,7 @@ interface VhostPolicies {
   readonly policies: readonly Compiled[];
   readonly additive: readonly Compiled[];
   readonly operatorPolicies: readonly Compiled[];
-  readonly byDeadLetterQueue: ReadonlyMap<string | undefined, readonly Compiled[]>;
+  readonly hasDeadLetters: boolean;
 }
 
 /** The parameters, as far as they concern policies. */
@@ -111,13 +119,21 @@ export const isAmong = (matched: Matched, named: NamedPolicy): boolean => asAppl
 
 /** Finds the policies for each queue and exchange. The result always reflects the current parameters. */
 export class Policies {
+  readonly failedJobTargets: FailedJobTargets;
   readonly #parameters: PolicyParameters;
   readonly #compiled = new Map<string, VhostPolicies>();
   /** The version of the parameters that `#compiled` reflects. */
   #version = 0;
 
-  constructor(parameters: PolicyParameters) {
+  /** Without `topology`, only `NAME.failed` counts as a target of failed jobs. */
+  constructor(parameters: PolicyParameters, topology: () => TopologyView | undefined = () => undefined) {
     this.#parameters = parameters;
+    this.failedJobTargets = new FailedJobTargets({
+      parameters,
+      topology,
+      argumentsOf: queue => this.argumentsOf(queue),
+      hasDeadLetterPolicy: vhost => parameters.hasPolicies(vhost) && this.#compile(vhost).hasDeadLetters,
+    });
   }
 
   ofQueue(queue: PolicyTarget): Matched {
@@ -147,7 +163,7 @@ export class Policies {
     const sources = [
       source !== undefined && isJobQueue(source) ? source : [],
       failedJobsOf(parameters.get({ vhost, component: QUEUE_SETTINGS, name })) ?? [],
-      isJobQueue(name) ? [] : this.#sendersTo(vhost, name).filter(isJobQueue),
+      isJobQueue(name) ? [] : this.failedJobTargets.sendersTo(vhost, name),
     ].flat();
     if (sources.length > 0) {
       const spared = ofFailedQueue(matched, declared, policy =>
@@ -159,21 +175,6 @@ export class Policies {
     }
     if (!isJobQueue(name)) return matched;
     return { ...(isForBatches(declared) ? ofBatchQueue(matched) : matched), holdsJobs: true };
-  }
-
-  /** The queues with job settings whose dead letters a policy may send to this queue. */
-  #sendersTo(vhost: string, name: string): string[] {
-    const sending = this.#parameters.hasPolicies(vhost) ? this.#compile(vhost).byDeadLetterQueue.get(name) : undefined;
-    if (sending === undefined) return [];
-    const jobQueues = this.#parameters.list().filter(one => one.vhost === vhost && one.component === JOB_SETTINGS);
-    return jobQueues.map(one => one.name).filter(queue => sending.some(({ matcher }) => matcher.matches(queue)));
-  }
-
-  /** The queues to which policies may send the dead letters of this queue through the default exchange. */
-  deadLetterQueuesOf({ vhost, name }: Pick<PolicyTarget, 'vhost' | 'name'>): string[] {
-    return [...this.#compile(vhost).byDeadLetterQueue].flatMap(([queue, sending]) =>
-      queue !== undefined && sending.some(({ matcher }) => matcher.matches(name)) ? queue : [],
-    );
   }
 
   ofExchange({ vhost, name }: ExchangeRecord): Matched {
@@ -221,8 +222,10 @@ export class Policies {
         .sort((a, b) => b.priority - a.priority || (a.name < b.name ? -1 : 1));
     const [policies, additive] = [compiled(POLICY), compiled(ADDITIVE_POLICY)];
     const operatorPolicies = compiled(OPERATOR_POLICY);
-    const byDeadLetterQueue = Map.groupBy([...policies, ...additive, ...operatorPolicies], deadLetterQueueOf);
-    const found = { policies, additive, operatorPolicies, byDeadLetterQueue };
+    const hasDeadLetters = [...policies, ...additive, ...operatorPolicies].some(({ definition }) =>
+      Object.keys(definition).some(key => key === DEAD_LETTER_EXCHANGE || key === DEAD_LETTER_ROUTING_KEY),
+    );
+    const found = { policies, additive, operatorPolicies, hasDeadLetters };
     this.#compiled.set(vhost, found);
     return found;
   }

@@ -23,7 +23,6 @@ const ROUTE_OVERHEAD = 10;
 export type Route = readonly QueueRecord[];
 
 const NO_ROUTE: Route = [];
-const WITHOUT_CONTENT = { headers: () => undefined, property: () => undefined };
 
 const FAULTY_DELAY: BrokerError = {
   code: 'invalid',
@@ -88,27 +87,6 @@ export class Router {
   routeDelayed(exchange: number, message: Routable): Route | BrokerError | undefined {
     if (this.#topology.exchangeById(exchange) === undefined) return undefined;
     return this.#routeFrom(this.#topology.linkedExchange(exchange), message);
-  }
-
-  /**
-   * The queues that a dead letter with these keys may reach through a named exchange; undefined keys can be any. Headers, chance and delays
-   * are not known yet, so each binding that depends on them counts, and so does each alternate. Removing a binding never adds a queue.
-   */
-  possibleQueues(vhost: string, exchangeName: string, keys: readonly string[] | undefined): Route {
-    const first = this.#topology.exchange(vhost, exchangeName);
-    if (first === undefined) return NO_ROUTE;
-    const [routingKey, ...moreRoutingKeys] = keys ?? [];
-    const collector = new RouteCollector();
-    collector.begin(first.record.id);
-    for (const id of collector.exchanges) {
-      const exchange = this.#topology.linkedExchange(id);
-      if (routingKey === undefined || exchange.type.reads === 'more')
-        for (const { destination } of exchange.bindings()) collector.add(destination);
-      else exchange.route({ routingKey, moreRoutingKeys, ...WITHOUT_CONTENT }, collector, this.#choice);
-      const alternate = exchange.alternate && this.#topology.exchange(vhost, exchange.alternate);
-      if (alternate) collector.addAlternate(alternate.record.id);
-    }
-    return this.#queuesOf(collector.queues);
   }
 
   #routeFrom(exchange: Exchange, message: Routable): Route | BrokerError {

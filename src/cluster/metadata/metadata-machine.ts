@@ -5,9 +5,8 @@ import { checkQueueLimit } from '../../broker/access/queue-limit.ts';
 import type { StateChange } from '../../broker/access/state-change.ts';
 import { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import type { ParameterCommand } from '../../broker/policies/parameter-commands.ts';
-import { QUEUE_SETTINGS } from '../../broker/policies/parameter-records.ts';
+import { JOB_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import { Parameters, type ParametersView } from '../../broker/policies/parameters.ts';
-import { failedJobsSettings } from '../../broker/policies/queue-settings.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { DEFAULT_VHOST } from '../../broker/port/names.ts';
 import {
@@ -22,10 +21,11 @@ import { Topology, type TopologyView } from '../../broker/topology/topology.ts';
 import { assert, unreachable } from '../../lib/assert.ts';
 import { type GroupId, incarnation, type LogIndex, type NodeId } from '../../lib/ids.ts';
 import { knownVersion, VERSIONS } from '../../lib/versions.ts';
-import { failedQueueOf, queueOfFailed } from '../../message/failed-queue.ts';
+import { queueOfFailed } from '../../message/failed-queue.ts';
 import type { Checkpointable, CheckpointCut, CheckpointScope, Page } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { ApplyMeta, StateMachine } from '../../raft/state-machine.ts';
+import { changeRouting, noteNewQueue, removeSettings } from './failed-job-changes.ts';
 import {
   type ChangedMachine,
   changeMember,
@@ -102,7 +102,11 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
         this.#changes.push({ kind: 'access-changed', before, after });
       },
     });
-    this.settings = new QueueSettings(parameters, () => this.version);
+    this.settings = new QueueSettings(
+      parameters,
+      () => this.version,
+      () => this.topology,
+    );
     const topology = new Topology(
       { beforeChange: change => this.#beforeTopologyChange(change) },
       this.settings.policies,
@@ -282,15 +286,15 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
       case 'change-parameter':
         return this.#changeParameter(command.change);
       case 'declare-exchange':
-        return replyTo(topology.declareExchange(command, this.version));
+        return this.#changeRouting(command.vhost, () => topology.declareExchange(command, this.version));
       case 'delete-exchange':
-        return replyTo(topology.deleteExchange(command));
+        return this.#changeRouting(command.vhost, () => topology.deleteExchange(command));
       case 'declare-queue':
         return this.#declareQueue(command);
       case 'bind':
-        return replyTo(topology.bind(command, this.version));
+        return this.#changeRouting(command.vhost, () => topology.bind(command, this.version));
       case 'unbind':
-        return replyTo(topology.unbind(command));
+        return this.#changeRouting(command.vhost, () => topology.unbind(command));
       case 'remove-queue':
         topology.removeQueue(command.queue);
         return DONE;
@@ -341,6 +345,10 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     this.#effects.versionChanged = true;
   }
 
+  #changeRouting(vhost: string, change: () => Result<unknown>): MetadataReply {
+    return replyTo(changeRouting(this.#state, this.settings.policies.failedJobTargets, vhost, change));
+  }
+
   #declareQueue(command: CommandOf<'declare-queue'>): MetadataReply {
     const { members, topology, shards } = this.#state;
     // A volatile queue of an ended incarnation would never be deleted.
@@ -360,6 +368,8 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     };
     const usable = shards.groups.filter(group => !command.lostShards?.includes(group));
     const result = topology.declareQueue(command, chooseHome, this.version, usable);
+    if (result.ok && result.value.created)
+      noteNewQueue(this.#state, this.settings.policies.failedJobTargets, result.value.queue);
     return result.ok ? { kind: 'queue-declared', ...result.value } : refused(result.error);
   }
 
@@ -375,9 +385,13 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
 
   #changeParameter(change: ParameterCommand): MetadataReply {
     const { vhost } = change;
-    const { access, parameters } = this.#state;
+    const { access, parameters, topology } = this.#state;
     if (vhost !== undefined && access.vhost(vhost)?.isLeaving !== false) return refused({ code: 'no-vhost', vhost });
-    return replyTo(parameters.apply(change));
+    const isNewJobQueue = vhost !== undefined && change.component === JOB_SETTINGS && !parameters.get(change);
+    const reply = replyTo(parameters.apply(change));
+    if (isNewJobQueue)
+      noteNewQueue(this.#state, this.settings.policies.failedJobTargets, topology.queue(vhost, change.name));
+    return reply;
   }
 
   #beforePolicyChange(vhost: string): void {
@@ -386,29 +400,13 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     this.#effects.policiesChanged = true;
   }
 
-  /** The dead-letter queues of a deleted job queue still have failed jobs, and are marked so. */
-  #removeSettings(queue: QueueRecord): void {
-    const { parameters, topology, version } = this.#state;
-    const wasJobQueue = parameters.jobSettings(queue) !== undefined;
-    parameters.queueRemoved(queue);
-    if (!wasJobQueue || version < VERSIONS.v2_0_0) return;
-    const [vhost, value] = [queue.vhost, failedJobsSettings(queue.name)];
-    const others = this.settings.policies.deadLetterQueuesOf(queue);
-    for (const name of [
-      failedQueueOf(queue.name),
-      ...others.filter(name => !parameters.jobSettings({ vhost, name })),
-    ]) {
-      if (topology.queue(vhost, name) !== undefined)
-        parameters.apply({ kind: 'add-parameter', vhost, component: QUEUE_SETTINGS, name, value });
-    }
-  }
-
   #beforeTopologyChange(change: TopologyChange): void {
     this.#pages.beforeTopologyChange(change);
     this.#effects.changes.push(change);
     this.#changes.push(change);
     if ('queue' in change && change.kind !== 'queue-declared') this.#countQueue(change.queue, -1);
-    if (change.kind === 'queue-removed') this.#removeSettings(change.queue);
+    if (change.kind === 'queue-removed')
+      removeSettings(this.#state, this.settings.policies.failedJobTargets, change.queue);
     if (change.kind === 'queue-declared') this.#countQueue(change.queue, 1);
     if (change.kind !== 'queue-changed') return;
     this.#countQueue(change.now, 1);

@@ -64,7 +64,7 @@ export class LocalGateway implements ClusterGateway {
     beforeParameterChange: () => {},
     beforePolicyChange: vhost => this.topology.policiesChanged(vhost),
   });
-  readonly settings = new QueueSettings(this.parameters);
+  readonly settings: QueueSettings = new QueueSettings(this.parameters, undefined, () => this.topology);
   readonly topology: Topology = emptyTopology(this.settings.policies).topology;
   readonly router = new Router(this.topology, new SeededRandom(1));
   readonly access = new AccessControl({ beforeAccessChange: () => {} });

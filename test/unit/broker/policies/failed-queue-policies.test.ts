@@ -2,13 +2,29 @@ import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/broker/policies/json-value.ts';
 import { queueSettingsFault } from '../../../../src/broker/policies/queue-settings.ts';
 import {
+  bind,
   changeParameter,
+  declareExchange,
   declareQueue,
+  deleteExchange,
   raiseVersion,
   removeQueue,
+  unbind,
 } from '../../../../src/cluster/metadata/metadata-commands.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
-import { formedCluster, int, queueNamed, restoredFrom, table, text } from '../../../harness/broker/metadata.ts';
+import {
+  binding,
+  exchangeNamed,
+  formedCluster,
+  int,
+  link,
+  MetadataLog,
+  queueNamed,
+  restoredFrom,
+  stateOf,
+  table,
+  text,
+} from '../../../harness/broker/metadata.ts';
 import { policySet } from '../../../harness/broker/policy-commands.ts';
 
 const KINDS = ['policy', 'additive_policy', 'operator_policy'] as const;
@@ -139,5 +155,69 @@ describe('a queue to which a policy sends the failed jobs', () => {
     log.run(changeParameter({ kind: 'set-parameter', ...key, value: '{}' }));
     expect(configOf('reports.plain')).toMatchObject(KEPT);
     expect(configOf('reports.plain').revision).toBeGreaterThan(before.revision!);
+  });
+});
+
+describe('another queue that gets the failed jobs', () => {
+  const KEPT = { length: undefined, messageTtlMs: undefined, expiresMs: undefined };
+  const JOBS = changeParameter({
+    kind: 'set-parameter',
+    vhost: '/',
+    component: 'job-settings',
+    name: 'mails',
+    value: '{}',
+  });
+  const mailsTo = (exchange: string, key: string) => {
+    const own = table({ 'x-dead-letter-exchange': text(exchange), 'x-dead-letter-routing-key': text(key) });
+    return declareQueue({ ...queueNamed('mails', { arguments: own }), preferredShard: undefined });
+  };
+  const [FIRST, SECOND] = [link('first', 'second', 'dead'), binding('second', 'reports.plain', 'dead')];
+  const EXCHANGES = [declareExchange(exchangeNamed('first')), declareExchange(exchangeNamed('second'))];
+  const ALTERNATE = declareExchange(
+    exchangeNamed('first', 'direct', { arguments: table({ 'alternate-exchange': text('second') }) }),
+  );
+
+  it.each([
+    ['job settings for a queue whose argument names it', [mailsTo('', 'reports.plain')], JOBS],
+    ['the declaration of a job queue with such an argument', [JOBS], mailsTo('', 'reports.plain')],
+    ['its binding', [mailsTo('first', 'dead'), JOBS, ...EXCHANGES, bind(FIRST)], bind(SECOND)],
+    ['a binding of exchanges', [mailsTo('first', 'dead'), JOBS, ...EXCHANGES, bind(SECOND)], bind(FIRST)],
+    ['an alternate exchange', [mailsTo('first', 'dead'), JOBS, EXCHANGES[1]!, bind(SECOND)], ALTERNATE],
+  ])('is spared after %s, in newer settings, and on a restored replica', (_, earlier, last) => {
+    const { log, set, configOf } = cluster();
+    set('.*', REMOVING);
+    for (const command of earlier) log.run(command);
+    const before = configOf('reports.plain');
+    expect(before.messageTtlMs).toBe(1);
+    const restored = restoredFrom(log.machine);
+    log.run(last);
+    new MetadataLog(restored).run(last);
+    expect(configOf('reports.plain')).toMatchObject(KEPT);
+    expect(configOf('reports.plain').revision).toBeGreaterThan(before.revision!);
+    expect(configOf('reports.plain.failed').messageTtlMs).toBe(1);
+    expect(stateOf(restored)).toEqual(stateOf(log.machine));
+  });
+
+  it.each([
+    ['its binding', unbind(SECOND)],
+    ['the exchange', deleteExchange({ vhost: '/', name: 'first', ifUnused: false })],
+  ])('stays spared without %s', (_, removal) => {
+    const { log, set, queue } = cluster();
+    for (const command of [mailsTo('first', 'dead'), JOBS, ...EXCHANGES, bind(FIRST), bind(SECOND), removal])
+      log.run(command);
+    set('.*', REMOVING);
+    expect(restoredFrom(log.machine).settings.of(queue('reports.plain'))).toMatchObject(KEPT);
+  });
+
+  it('is not one with another key, or a temporary one, whose bindings change no settings', () => {
+    const { log, set, configOf } = cluster();
+    set('.*', REMOVING);
+    const watcher = declareQueue({ ...queueNamed('watcher', { durable: false }), preferredShard: undefined });
+    for (const command of [mailsTo('first', 'dead'), JOBS, ...EXCHANGES, watcher]) log.run(command);
+    const before = configOf('reports.plain');
+    log.run(bind(binding('first', 'reports.plain', 'other')));
+    log.run(bind(binding('first', 'watcher', 'dead')));
+    expect(configOf('reports.plain')).toEqual(before);
+    expect(configOf('watcher').messageTtlMs).toBe(1);
   });
 });
