@@ -5,6 +5,7 @@
  *
  * - a routing key or a reply address names the job queue;
  * - the user sets a dead-letter target that leads there;
+ * - the user adds a binding or an alternate exchange that leads to such a target, because the user's messages may wait before it already;
  * - the user sends a message to a queue whose dead letters lead there, also through other exchanges. Nobody is logged in when a message
  *   expires, so this is checked when it enters. That also covers targets which were set before the job queue became one.
  *
@@ -143,6 +144,16 @@ export class JobQueueAccess {
   /** Checks a dead-letter target that the user sets. */
   deadLetterRoute(route: DeadLetterRoute | undefined): BrokerError | undefined {
     return this.#check(jobQueuesBehind(this.#gateway, this.#sender, route));
+  }
+
+  /** Checks a queue that the user binds. A job queue itself needs its write permission for that anyway. */
+  boundQueue(queue: string): BrokerError | undefined {
+    return this.#check(jobQueuesAt(this.#gateway, this.#sender, { queue, isLed: true }));
+  }
+
+  /** Checks an exchange that the user binds, or makes an alternate. */
+  boundExchange(exchange: string): BrokerError | undefined {
+    return exchange === DEFAULT_EXCHANGE ? undefined : this.deadLetterRoute({ exchange });
   }
 
   /** For a redrive, whose messages name their own targets. Undefined while nothing is refused. */

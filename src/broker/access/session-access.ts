@@ -19,7 +19,7 @@ import {
   withoutLineBreaks,
 } from '../port/names.ts';
 import { queueNameOfHistory } from '../topology/history-queues.ts';
-import type { TopologyView } from '../topology/topology.ts';
+import type { BindRequest, TopologyView } from '../topology/topology.ts';
 import { type JobAccessGateway, JobQueueAccess } from './job-queue-access.ts';
 
 /** Represents all names that the broker will generate. */
@@ -146,7 +146,7 @@ export class SessionAccess {
     if (refused !== undefined || this.#topology.exchange(this.#scope.vhost, name) !== undefined) return refused;
     const alternate = textOf(request.arguments.get(ALTERNATE_EXCHANGE));
     if (alternate === undefined) return undefined;
-    return this.exchange('read', name) ?? this.exchange('write', alternate);
+    return this.exchange('read', name) ?? this.exchange('write', alternate) ?? this.jobQueues.boundExchange(alternate);
   }
 
   deleteExchange(exchange: string): BrokerError | undefined {
@@ -165,10 +165,12 @@ export class SessionAccess {
     const deadLetter = textOf(request.arguments.get(DEAD_LETTER_EXCHANGE));
     if (deadLetter === undefined) return undefined;
     const forbidden = this.queue('read', name) ?? this.exchange('write', deadLetter);
-    if (forbidden !== undefined || deadLetter !== DEFAULT_EXCHANGE) return forbidden;
+    if (forbidden !== undefined) return forbidden;
     // A policy may add the routing key.
     const effective = this.#settings.policies.argumentsOf({ ...request, vhost: this.#scope.vhost, name });
-    return this.jobQueues.deadLetterRoute({ exchange: deadLetter, routingKey: textOf(effective.get(DEAD_LETTER_KEY)) });
+    // Without a key, the messages that wait for this queue already have its name as their key.
+    const routingKey = textOf(effective.get(DEAD_LETTER_KEY)) ?? (deadLetter === DEFAULT_EXCHANGE ? undefined : name);
+    return this.jobQueues.deadLetterRoute({ exchange: deadLetter, routingKey });
   }
 
   /** Deleting needs configure; consuming, getting and purging need read. The history of a queue has the permissions of the queue. */
@@ -181,11 +183,24 @@ export class SessionAccess {
     return this.#check(operation, 'exchange', name === DEFAULT_EXCHANGE ? DEFAULT_EXCHANGE_ALIAS : name);
   }
 
-  bindQueue({ queue, exchange, routingKey }: BindingRequest): BrokerError | undefined {
+  bindQueue(request: BindingRequest): BrokerError | undefined {
+    return (
+      this.unbindQueue(request) ?? this.#newBinding(request.exchange, { kind: 'queue', name: request.queue }, request)
+    );
+  }
+
+  unbindQueue({ queue, exchange, routingKey }: BindingRequest): BrokerError | undefined {
     return this.queue('write', queue) ?? this.bindingSource(exchange, routingKey);
   }
 
-  bindExchange({ destination, source, routingKey }: ExchangeBindingRequest): BrokerError | undefined {
+  bindExchange(request: ExchangeBindingRequest): BrokerError | undefined {
+    return (
+      this.unbindExchange(request) ??
+      this.#newBinding(request.source, { kind: 'exchange', name: request.destination }, request)
+    );
+  }
+
+  unbindExchange({ destination, source, routingKey }: ExchangeBindingRequest): BrokerError | undefined {
     const name = withoutLineBreaks(destination);
     const refused = this.exchange('write', name);
     if (refused !== undefined || name === DEFAULT_EXCHANGE) return refused;
@@ -200,6 +215,16 @@ export class SessionAccess {
     const topic = this.#topic(name);
     if (topic === undefined || !this.#isTopic(name)) return undefined;
     return this.#checkTopic(topic, 'read', name, routingKey);
+  }
+
+  #newBinding(
+    source: string,
+    destination: BindRequest['destination'],
+    by: Pick<BindRequest, 'routingKey' | 'arguments'>,
+  ): BrokerError | undefined {
+    const name = withoutLineBreaks(destination.name);
+    if (this.#topology.isBound({ ...by, vhost: this.#scope.vhost, source, destination })) return undefined;
+    return destination.kind === 'queue' ? this.jobQueues.boundQueue(name) : this.jobQueues.boundExchange(name);
   }
 
   #isTopic(exchange: string): boolean {

@@ -120,6 +120,43 @@ describe('dead letters that pass a named exchange', () => {
     },
   );
 
+  it('are refused for each declaration that would complete the way of a message that waits already', () => {
+    for (const name of ['mails.x', 'mails.y']) exchange(name);
+    bind('mails.y', 'mails.old');
+    expect(mailer.publish('mails.hop', 'x')).toBe('routed');
+    const access = new SessionAccess({ identity: mailer.identity, vhost: '/' }, gateway);
+    const plain = { routingKey: '', arguments: table({}) };
+    const flags = { passive: false, durable: true, autoDelete: false, internal: false, exclusive: false };
+    const toQueue = { ...plain, exchange: 'mails.x', queue: 'mails.old' };
+    const toExchange = { ...plain, source: 'mails.x', destination: 'mails.y' };
+    const withY = (argument: string) => ({
+      ...flags,
+      name: 'mails.new',
+      arguments: table({ [argument]: text('mails.y') }),
+    });
+    const declarations = () => [
+      access.bindQueue(toQueue),
+      access.bindExchange(toExchange),
+      access.declareExchange({ ...withY('alternate-exchange'), type: 'direct' }),
+      access.declareQueue(withY('x-dead-letter-exchange')),
+    ];
+    expect(declarations()).toMatchObject([REFUSED, REFUSED, REFUSED, REFUSED]);
+    const existing = access.bindQueue({ ...toQueue, exchange: 'mails.y' });
+    const harmless = access.bindQueue({ ...toQueue, queue: 'mails.hop' });
+    expect(
+      [existing, harmless, access.unbindQueue(toQueue), access.unbindExchange(toExchange)].filter(Boolean),
+    ).toEqual([]);
+    gateway.access.apply({
+      kind: 'set-permissions',
+      user: 'mailer',
+      vhost: '/',
+      configure: '.',
+      write: '.',
+      read: '.',
+    });
+    expect(declarations().filter(Boolean)).toEqual([]);
+  });
+
   it('are followed through an alternate, a bound exchange and a cycle', async () => {
     exchange('mails.x', 'direct', { 'alternate-exchange': text('mails.y') });
     for (const name of ['mails.y', 'mails.z']) exchange(name);
