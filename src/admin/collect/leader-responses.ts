@@ -150,6 +150,7 @@ function queueSummary(
     moved = 0,
     purged = 0,
   } = withPartition(counts, other);
+  const restoredAtMs = machine.restoredAtMs(queue);
   const lastConsumers = machine.lastConsumers(queue);
   const end = machine.browser.partitionEnd(queue);
   const left = end === undefined ? undefined : { end };
@@ -165,6 +166,7 @@ function queueSummary(
     ...orders,
     moved,
     purged,
+    ...(restoredAtMs !== undefined && { restoredAtMs }),
     lastConsumers,
     left,
   };

@@ -23,7 +23,8 @@ import { type Stored, TRIES_MAX } from './stored-piece.ts';
  * from the digest of all messages, the target, the round, and its number in the backup. The shard stores the sequence together with the
  * message, and forgets a refusal.
  *
- * A command continues the last round that the target knows. `again` begins the next one.
+ * A command continues the last round that the target knows. `again` begins the next one. If the target knows none, but has had a restore
+ * since the backup, the command needs `again`: the shard has forgotten the publishers, or another backup may have had the same messages.
  *
  * A full queue can have room for the very next message. So if the queue may refuse messages, those of a group are stored one after the other,
  * and a refusal also applies to the rest of the group.
@@ -47,6 +48,9 @@ const PUBLISHER_MESSAGES = 2 * PUBLISHER_RANGES_MAX;
 
 /** The maximum number of job ids that a command remembers. At this number, it forgets them and starts again. */
 const OWN_IDS_MAX = 500_000;
+
+const restoredSinceText = (queue: string): string =>
+  `another restore has stored messages in queue '${queue}' since this backup was made, so some may be stored twice; nothing was changed. To go on anyway, add --again`;
 
 export class SingleQueueRestore {
   readonly #queue: QueueRecord;
@@ -145,11 +149,13 @@ export class SingleQueueRestore {
 
   /** Without `x-track`, a queue cannot know which messages of the backup it still has. Commands of 1.1.0 send no time, and are not refused. */
   async #refusalOfFirst(): Promise<Result<never> | undefined> {
-    const { allStates, backedUpAtMs } = this.#single;
+    const { again, allStates, backedUpAtMs } = this.#single;
     const { track, stream } = this.#deps.gateway.settings.of(this.#queue);
-    if (allStates || !backedUpAtMs || track !== undefined || stream !== undefined) return undefined;
+    if (!backedUpAtMs || stream !== undefined) return undefined;
     const summary = await queryLeader(this.#deps, 'queue-mark', this.#queue, {}, TRIES_MAX);
     if (!summary.ok) return summary;
+    if (!again && (summary.value.restoredAtMs ?? 0) > backedUpAtMs) return invalid(restoredSinceText(this.#queue.name));
+    if (allStates || track !== undefined) return undefined;
     const messages = summary.value.ready + summary.value.delayed + summary.value.unacked;
     return messages === 0 ? undefined : invalid(untrackedText(this.#queue.name, messages));
   }

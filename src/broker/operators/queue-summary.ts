@@ -23,6 +23,8 @@ export interface QueueSummary {
   readonly moved: number;
   /** The number of messages that were purged or deleted by operators or clients. */
   readonly purged: number;
+  /** The time of day at which the queue last stored a message of `restore --queue`. Missing if it never has. */
+  readonly restoredAtMs?: number;
   /** The number of consumers with a negative priority. */
   readonly lastConsumers: number;
   /** The releases of workers that operators have stopped. Missing if there are none. */
@@ -50,5 +52,12 @@ export function summaryOfPartitions(parts: readonly QueueSummary[]): QueueSummar
     moved: sumOf('moved'),
     purged: sumOf('purged'),
   };
-  return { ...parts[0]!, ...sums, isPaused: parts.some(({ isPaused }) => isPaused), parts };
+  const restoredAtMs = Math.max(...parts.map(partition => partition.restoredAtMs ?? 0));
+  return {
+    ...parts[0]!,
+    ...sums,
+    ...(restoredAtMs > 0 && { restoredAtMs }),
+    isPaused: parts.some(({ isPaused }) => isPaused),
+    parts,
+  };
 }

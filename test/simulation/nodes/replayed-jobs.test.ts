@@ -33,8 +33,9 @@ async function jobQueue(settings: Record<string, FieldValue> = {}) {
     waiting: () => client.count('jobs'),
     wait: (ms: number) => shell.world.run(ms),
     purge: () => scene.done(client.session.purgeQueue('jobs')),
-    async publish(messageId: string): Promise<void> {
-      const headers = table({ [ID_HEADER]: text(messageId) });
+    failed: () => client.count('failed'),
+    async publish(messageId: string, more: Record<string, FieldValue> = {}): Promise<void> {
+      const headers = table({ [ID_HEADER]: text(messageId), ...more });
       await shell.world.until('it may publish', () => client.connection.mayPublish);
       client.publish('jobs', messageId, '', {
         headers: () => headers,
@@ -115,4 +116,41 @@ it('skips the first message of a redriven job while its replay waits', async () 
   await jobs.replay(first);
   await jobs.replay(first);
   expect(await jobs.waiting()).toBe(1);
+});
+
+it.each([
+  ['a job', {}],
+  ['a Celery task', { task: text('pay'), id: text('pay') }],
+])('does not redrive %s whose replay waits or is done', async (_, headers) => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay', headers);
+  await jobs.work('discard');
+  await jobs.replay();
+  await jobs.redrive();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([1, 1]);
+  await jobs.work('settle');
+  await jobs.redrive();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([0, 1]);
+});
+
+it.each(['failed', 'was purged'])('redrives a job once whose replay %s', async end => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay');
+  await jobs.work('discard');
+  await jobs.replay();
+  await (end === 'failed' ? jobs.work('discard') : jobs.purge());
+  await jobs.redrive();
+  expect(await jobs.waiting()).toBe(1);
+});
+
+it('redrives a later job with the id of a replayed one', async () => {
+  const jobs = await jobQueue({ 'x-cache-ttl': int(1_000) });
+  await jobs.publish('pay');
+  await jobs.work('settle');
+  await jobs.replay();
+  await jobs.work('settle');
+  await jobs.publish('pay');
+  await jobs.work('discard');
+  await jobs.redrive();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([1, 0]);
 });

@@ -21,6 +21,19 @@ export function continuePast(state: ShardState, queue: QueueState, position: num
 }
 
 /**
+ * Called when these queues have accepted the arriving message of a lasting publisher. If it was in a queue before, it is from the restore of
+ * a single queue. The shard may forget that publisher, so the time shows a later restore that it may be a repetition.
+ */
+export function noteRestore(state: ShardState, queues: readonly QueueState[]): void {
+  if (state.arriving.again === undefined || state.version < VERSIONS.v2_0_0) return;
+  for (const queue of queues) {
+    if (queue.isStream) continue;
+    state.tracker.touch(queue);
+    state.totalsOf(queue).restoredMs = Math.ceil(state.timeMs);
+  }
+}
+
+/**
  * Returns the shard time that a stream stores with the arriving message of a backup. Times in a stream never go back, and none is in the
  * future. The maximum age begins again.
  */

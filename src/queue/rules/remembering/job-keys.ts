@@ -39,12 +39,12 @@ function findAlias({ timeMs }: ShardState, { tracking, config }: QueueState, kin
 /** The key of a replay of the job with this id. `aliasDigest` undoes itself, so the alias that this key leaves is that of the replay. */
 const keyOfReplay = (id: Digest): Digest => aliasDigest('key', aliasDigest('replay', id));
 
-/** The id of the last replay of the job with this id. */
-export function replayIdOf(state: ShardState, queue: QueueState, id: Digest): string | undefined {
+/** The id of the last replay of the job with this id, and the last time at which it was in the queue. */
+export function lastReplayOf(state: ShardState, queue: QueueState, id: Digest): ReturnType<typeof findAlias> {
   const position = queue.tracking!.keys.find(keyOfReplay(id));
-  if (position === NOT_FOUND) return findAlias(state, queue, 'replay', id)?.jobId;
+  if (position === NOT_FOUND) return findAlias(state, queue, 'replay', id);
   const chunk = queue.messages.chunkOfHeld(position);
-  return keyedIdAt(chunk.storage!, chunk.slotOf(position));
+  return { jobId: keyedIdAt(chunk.storage!, chunk.slotOf(position)), atMs: state.timeMs };
 }
 
 /** Records the key of the arriving message, which the queue has stored at `position`, and the job that it replays. */
