@@ -194,7 +194,7 @@ describe('a shovel', () => {
     },
   );
 
-  it('is refused if its user may not declare a durable queue there; an existing one uses a temporary queue', async () => {
+  it('is refused if its user may not declare a durable queue there, also after an import', async () => {
     const api = new HttpTestClient(there.ports[0]!.management);
     await api.ask('PUT', '/api/users/narrow', { password: 'narrow', tags: '' });
     await api.ask('PUT', '/api/permissions/%2F/narrow', { configure: '^amq', write: '^amq', read: '^amq' });
@@ -208,11 +208,7 @@ describe('a shovel', () => {
     });
     const parameters = [{ vhost: '/', component: 'shovel', name: 'narrow', value: { ...source, ...target } }];
     await http.ask('POST', '/api/definitions', { parameters });
-    expect((await put('narrow', { ...source, ...target })).status).toBe(204);
-    await untilState('narrow', 'running');
-    const message = { routing_key: '', properties: {}, payload: 'x', payload_encoding: 'string' };
-    await api.ask('POST', '/api/exchanges/%2F/amq.fanout/publish', message);
-    expect(await drain(here, 'narrow', 1)).toEqual(['x']);
+    expect((await put('narrow', { ...source, ...target })).status).toBe(400);
     expect((await http.ask('DELETE', '/api/parameters/shovel/%2F/narrow')).status).toBe(204);
   });
 

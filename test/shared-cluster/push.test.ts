@@ -445,24 +445,20 @@ describe('the queue of a webhook with an exchange', () => {
     await eventually('the queue to end', async () => (await queuesOf('foreign')).length === 0);
   });
 
-  it.concurrent.each(['configure', 'write', 'read'])(
-    'needs a user who may %s it; that of an imported one is temporary',
-    async user => {
-      await http.ask('PUT', `/api/users/${user}`, { password: user, tags: '' });
-      const permissions = { configure: '.*', write: '.*', read: '.*', [user]: '^amq' };
-      await http.ask('PUT', `/api/permissions/%2F/${user}`, permissions);
-      const login = { 'src-uri': `amqp://${user}:${user}@` };
-      expect(await define(user, login)).toMatchObject({
-        status: 400,
-        text: expect.stringContaining(`may not declare the queue 'webhook-${user}-`),
-      });
-      const parameters = [{ vhost: '/', component: 'shovel', name: user, value: definitionOf(user, login) }];
-      await http.ask('POST', '/api/definitions', { parameters });
-      expect((await define(user, login)).status).toBe(204);
-      await runs(user);
-      expect(await queuesOf(user)).toEqual([]);
-    },
-  );
+  it.concurrent.each(['configure', 'write', 'read'])('needs a user who may %s it, also after an import', async user => {
+    await http.ask('PUT', `/api/users/${user}`, { password: user, tags: '' });
+    const permissions = { configure: '.*', write: '.*', read: '.*', [user]: '^amq' };
+    await http.ask('PUT', `/api/permissions/%2F/${user}`, permissions);
+    const login = { 'src-uri': `amqp://${user}:${user}@` };
+    expect(await define(user, login)).toMatchObject({
+      status: 400,
+      text: expect.stringContaining(`may not declare the queue 'webhook-${user}-`),
+    });
+    const parameters = [{ vhost: '/', component: 'shovel', name: user, value: definitionOf(user, login) }];
+    await http.ask('POST', '/api/definitions', { parameters });
+    expect((await define(user, login)).status).toBe(400);
+    expect(await queuesOf(user)).toEqual([]);
+  });
 });
 
 it('customers that hang, fail or want a pause do not stop another one on their host', async () => {

@@ -35,17 +35,23 @@ export class Consent {
   }
 
   /** Replaces the consent when an operator pauses the work. Unlike imported work, it then has its queues on other brokers. */
-  pausing(parameter: Parameter): Parameter {
-    return { ...this.key(parameter), value: JSON.stringify({ paused: digestOf(parameter.value) }) };
+  pausing(parameter: Parameter, more: JsonObject = {}): Parameter {
+    return { ...this.key(parameter), value: JSON.stringify({ paused: digestOf(parameter.value), ...more }) };
   }
 
   isPaused(parameter: Parameter, parameters: Pick<ParametersView, 'get'>): boolean {
-    return parameters.get(this.key(parameter))?.value === this.pausing(parameter).value;
+    return this.stored(parameter, parameters)?.paused === digestOf(parameter.value);
   }
 
   /** Whether an operator has paused the work, with this definition or an earlier one. */
   hasPauseMark(place: NameInVhost, parameters: Pick<ParametersView, 'get'>): boolean {
-    return 'paused' in Object(parseJson(parameters.get(this.key(place))?.value ?? 'null'));
+    return this.stored(place, parameters)?.paused !== undefined;
+  }
+
+  /** The fields of the last consent or pause, whichever definition it was for. */
+  stored(place: Pick<ParameterKey, 'vhost' | 'name'>, parameters: Pick<ParametersView, 'get'>): JsonObject | undefined {
+    const fields = parseJson(parameters.get(this.key(place))?.value ?? '');
+    return isJsonObject(fields) ? fields : undefined;
   }
 
   key({ vhost, name }: Pick<ParameterKey, 'vhost' | 'name'>): ParameterKey {

@@ -48,7 +48,7 @@ type QueueConfig = ReturnType<ClusterGateway['settings']['of']>;
 
 export interface WebhookDependencies
   extends ShovelDependencies,
-    Pick<OwnQueue, 'isDeleted'>,
+    Pick<OwnQueue, 'isDeleted' | 'mayBeTemporary'>,
     Pick<HttpCallerDependencies, 'hosts' | 'names' | 'proxy'> {
   /** The current settings of a queue. Undefined if it does not exist. */
   readonly settings: (queue: { readonly vhost: string; readonly queue: string }) => QueueConfig | undefined;
@@ -238,10 +238,10 @@ export class Webhook {
   }
 
   #openQueue(address: LocalAddress, lost: (reason: string) => void): Promise<Opened<OpenQueue>> {
-    const { broker, isDeleted } = this.#deps;
+    const { broker, isDeleted, mayBeTemporary } = this.#deps;
     const context = { broker, name: `Shovel ${this.#shovel.name}` };
     const name = ownQueueOf(this.#shovel, this.#definition);
-    const own = name === undefined ? undefined : { name, isDeleted, isStopped: () => this.#isStopping };
+    const own = name === undefined ? undefined : { name, isDeleted, mayBeTemporary, isStopped: () => this.#isStopping };
     return openLocalQueue(context, address, this.#definition.source, lost, own);
   }
 
