@@ -83,6 +83,8 @@ it('does not import a file without definitions', async () => {
   await choose('empty.json', '');
   await page.getByText('empty.json is empty.').waitFor();
   await choose('package.json', '{"name": "shop", "dependencies": {"amqplib": "1"}}');
+  await page.getByText('package.json has no definitions').waitFor();
+  await choose('lists.json', '{"queues": []}');
   await page.getByText('The file has nothing that can be imported').waitFor();
   expect(await page.getByRole('button', { name: 'Import', exact: true }).isDisabled()).toBe(true);
 });

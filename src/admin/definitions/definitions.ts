@@ -90,22 +90,6 @@ export type Definition =
 
 export type DefinitionOf<Kind extends Definition['kind']> = Extract<Definition, { readonly kind: Kind }>;
 
-/** The sections of a document, in an order in which they can be imported. */
-export const SECTIONS = [
-  'vhosts',
-  'users',
-  'permissions',
-  'topic_permissions',
-  'parameters',
-  'global_parameters',
-  'additive_policies',
-  'policies',
-  'exchanges',
-  'queues',
-  'bindings',
-] as const;
-export type Section = (typeof SECTIONS)[number];
-
 /** The policies among the entries. */
 export const policiesIn = (definitions: readonly Definition[]): PolicyChange[] =>
   definitions.flatMap(definition => {

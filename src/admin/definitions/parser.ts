@@ -32,6 +32,7 @@ import {
 } from '../../broker/port/names.ts';
 import { InvalidArgument, isObject, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { checkNewExchange, checkNewQueue, offeredElsewhere } from '../../broker/topology/declarations.ts';
+import { SECTIONS, type Section } from '../../http-api/definition-sections.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { splitNames } from '../../lib/typed-values.ts';
@@ -41,14 +42,7 @@ import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { movedShovel } from '../../service-definitions/shovel/other-vhost.ts';
 import { unknownFields } from '../parameters/job-queue-warnings.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
-import {
-  type Definition,
-  type DefinitionOf,
-  itemName,
-  notOverriddenBy,
-  SECTIONS,
-  type Section,
-} from './definitions.ts';
+import { type Definition, type DefinitionOf, itemName, notOverriddenBy } from './definitions.ts';
 
 /** The maximum number of problems in a list. Further ones are only counted. */
 const PROBLEMS_MAX = 20;

@@ -1,5 +1,5 @@
+import { SECTIONS, type Section } from '../../http-api/definition-sections.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
-import { SECTIONS, type Section } from './definitions.ts';
 
 /** The maximum number of entries in one part of a document, which a node parses in a few milliseconds (R10). */
 export const PART_ENTRIES_MAX = 200;

@@ -1,7 +1,9 @@
 import { parseJson } from '../../broker/policies/json-value.ts';
 import { isObject } from '../../broker/records/json-arguments.ts';
+import { whyNoDefinitions } from '../../http-api/definition-sections.ts';
 import { longJsonText, parseLongJson } from '../../lib/exact-json.ts';
 import { RelaxedJson, TOO_DEEP } from '../../lib/relaxed-json.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { hasPreset, IMPORT_LENGTH_MAX, PART_ENTRIES_MAX, PART_LENGTH_MAX, partDocuments } from './parts.ts';
 
 /** The maximum length of a document without its lists. This rest is parsed at once. */
@@ -81,14 +83,16 @@ export class DefinitionsReader {
     this.#isBroken ||= this.#frame.length > FRAME_LENGTH_MAX;
   }
 
-  /**
-   * Returns the parts as documents, like `definitionParts`. Undefined if the text is not a JSON object. Must be called after the whole
-   * document was read.
-   */
-  end(): Iterable<string> | undefined {
+  /** Returns the parts as documents, like `definitionParts`, or the reason for a refusal. Must be called after the whole document was read. */
+  end(): Result<Iterable<string>, string> {
     this.#take(this.#relaxed.end());
-    const frame = this.#isBroken ? undefined : parseJson(this.#frame.trim() || '{}');
-    return isObject(frame) ? partDocuments(frame, ([number]) => this.#lists[number as number] ?? []) : undefined;
+    const text = this.#frame.trim();
+    const frame = this.#isBroken ? undefined : parseJson(text || '{}');
+    // RabbitMQ's words.
+    if (!isObject(frame)) return failed('failed_to_parse_json');
+    const unfit = whyNoDefinitions(text === '' ? undefined : frame);
+    if (unfit !== undefined) return failed(`the document ${unfit}`);
+    return succeeded(partDocuments(frame, ([number]) => this.#lists[number as number] ?? []));
   }
 
   /** Takes the presets out of the last part. */

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { SECTIONS, type Section } from '../../admin/definitions/definitions.ts';
 import { JOB_SETTINGS, QUEUE_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import { policyPattern } from '../../broker/policies/policy.ts';
+import { SECTIONS, type Section } from '../../http-api/definition-sections.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { isSame } from '../../lib/same.ts';
 import { type Entry, entriesOf, isWarren, itemOf } from './moved-definitions.ts';

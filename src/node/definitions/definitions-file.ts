@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Definition, itemName, notOverriddenBy, SECTIONS } from '../../admin/definitions/definitions.ts';
+import { type Definition, itemName, notOverriddenBy } from '../../admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { isObject } from '../../broker/records/json-arguments.ts';
+import { SECTIONS } from '../../http-api/definition-sections.ts';
 import { assert } from '../../lib/assert.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';

@@ -14,6 +14,16 @@ const SECOND_MS = 1_000;
 /** Each check of a zone takes memory outside the heap, which is freed late. */
 const knownZones = new Set<string>();
 
+export function zoneFault(timeZone: string): string | undefined {
+  try {
+    if (!knownZones.has(timeZone))
+      knownZones.add(new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone);
+    return undefined;
+  } catch {
+    return `there is no time zone '${timeZone}'; an example is Europe/Berlin`;
+  }
+}
+
 /** The time between two runs. Undefined if the text is not a duration of whole seconds. */
 export function intervalMs(text: string): number | undefined {
   const ms = parseDuration(text);
@@ -79,12 +89,8 @@ export class CronTimes implements DueTimes {
   }
 
   static parse(expression: string, timezone: string): Result<CronTimes, string> {
-    try {
-      if (!knownZones.has(timezone))
-        knownZones.add(new Intl.DateTimeFormat('en', { timeZone: timezone }).resolvedOptions().timeZone);
-    } catch {
-      return failed(`there is no time zone '${timezone}'; an example is Europe/Berlin`);
-    }
+    const unknown = zoneFault(timezone);
+    if (unknown !== undefined) return failed(unknown);
     try {
       const times = new CronTimes(expression, timezone);
       const cron = times.#cron;

@@ -1,4 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
+import { whyNoDefinitions } from '../../../src/http-api/definition-sections.ts';
 import type { ImportAnswer } from '../../../src/http-api/settings.ts';
 import { at } from '../lib/api.ts';
 import { download } from '../lib/download.ts';
@@ -25,8 +26,10 @@ export function DefinitionsPage() {
     setAnswer(NO_ANSWER);
     try {
       const text = await textOf(file);
-      if (text.trim() === '') throw new Error(`${file.name} is empty.`);
-      setChosen({ name: file.name, content: new Blob([text]), definitions: objectOf(text, file.name) });
+      const definitions = objectOf(text, file.name);
+      const unfit = whyNoDefinitions(text.trim() === '' ? undefined : definitions);
+      if (unfit !== undefined) throw new Error(`${file.name} ${unfit}.`);
+      setChosen({ name: file.name, content: new Blob([text]), definitions });
     } catch (error) {
       setProblem(error instanceof Error ? error.message : String(error));
     }

@@ -34,8 +34,8 @@ const exportDefinitions = action('administrator', async (call: Call) => {
 async function readImport(call: Call) {
   const { definitions, policyPreviews } = call.management;
   const { documents, redirect } = await uploaded(call);
-  if (documents === undefined) throw badRequest('failed_to_parse_json');
-  const [parts, vhost] = [[...documents], onlyVhost(call)];
+  if (!documents.ok) throw badRequest(documents.error);
+  const [parts, vhost] = [[...documents.value], onlyVhost(call)];
   return {
     parts,
     vhost,
@@ -115,7 +115,7 @@ async function deadLettersNowhere({ management }: Call, vhost: string | undefine
 /** Pages upload a document as a file in a form. `redirect` is the page of this node to show afterwards. */
 async function uploaded({ body, share }: Call): Promise<DefinitionsBody & { readonly redirect?: string | undefined }> {
   const { documents, file, redirect } = body as Partial<DefinitionsBody & Record<'file' | 'redirect', unknown>>;
-  if (typeof file !== 'string') return { documents };
+  if (typeof file !== 'string') return { documents: documents ?? new DefinitionsReader().end() };
   const reader = new DefinitionsReader();
   const slices = share.begin();
   for (let at = 0; at < file.length; at += PIECE_LENGTH) {

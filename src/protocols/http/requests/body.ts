@@ -25,7 +25,7 @@ interface Received extends AsyncIterable<Uint8Array> {
 
 /** A definitions document in parts that can be imported one after the other. Undefined if it is not a JSON object. */
 export interface DefinitionsBody {
-  readonly documents: Iterable<string> | undefined;
+  readonly documents: ReturnType<DefinitionsReader['end']>;
 }
 
 /** Reads the bodies of requests, which share a memory limit. A body counts until its request is finished, because an import takes time. */

@@ -394,16 +394,16 @@ describe('parts of a document', () => {
 });
 
 describe('a document that is read while it arrives', () => {
-  const read = (text: string, length = 7): readonly unknown[] | undefined => {
+  const read = (text: string, length = 7): readonly unknown[] | string => {
     const reader = new DefinitionsReader();
     for (let at = 0; at < text.length; at += length) reader.push(text.slice(at, at + length));
     const parts = reader.end();
-    return parts && Array.from(parts, part => JSON.parse(part) as unknown);
+    return parts.ok ? Array.from(parts.value, part => JSON.parse(part) as unknown) : parts.error;
   };
 
   it('may be written by hand', () => {
     const text = `{ 'queues': [ {"name": "a"}, /* the last one */ {"name": "b"}, ], }`;
-    for (const length of [1, 1_000]) expect(read(text, length)![0]).toEqual({ queues: [{ name: 'a' }, { name: 'b' }] });
+    for (const length of [1, 1_000]) expect(read(text, length)[0]).toEqual({ queues: [{ name: 'a' }, { name: 'b' }] });
   });
 
   it.each([1, 200, 400, 450])('has the entry of a dead-letter queue at place %i no later than its preset', place => {
@@ -423,7 +423,7 @@ describe('a document that is read while it arrives', () => {
       parts.flatMap(part => (part as typeof document).queues ?? []);
     const expected = Array.from(definitionParts(document), part => JSON.parse(part) as unknown);
     for (const length of [1, 7, 1_000_000]) {
-      const parts = read(JSON.stringify(document, null, 1), length)!;
+      const parts = read(JSON.stringify(document, null, 1), length) as unknown[];
       expect(parts.slice(0, -1)).toEqual(expected.slice(0, -1));
       expect(entries(parts)).toEqual(queues);
       expect(parts.at(-1)).toMatchObject({ note: { queues: [1] }, other: [expect.anything()], b: [] });
@@ -439,7 +439,17 @@ describe('a document that is read while it arrives', () => {
     ['"queues"'],
     [']]]]['],
   ])('%s is none', text => {
-    expect(read(text)).toBeUndefined();
+    expect(read(text)).toBe('failed_to_parse_json');
+  });
+
+  it.each([
+    [' ', 'the document is empty'],
+    ['{"name":"shop","description":"A shop","files":["dist"]}', expect.stringContaining('has no definitions')],
+    ['{}', [{}]],
+    ['{"queues":[]}', [{}]],
+    ['{"rabbit_version":"4.2.0","later":1}', [{ rabbit_version: '4.2.0', later: 1 }]],
+  ])('%j is checked for definitions', (text, expected) => {
+    expect(read(text)).toEqual(expected);
   });
 });
 

@@ -70,6 +70,13 @@ describe('a schedule', () => {
     expect(await set('schedule', { every: '2h', key: 'other' })).toContain("no queue 'other'");
   });
 
+  it('with an interval is refused for an unknown zone, but a stored one can be resumed', async () => {
+    const value = { every: '1h', key: 'jobs', zone: 'Europe/Berln' };
+    expect(await set('schedule', value, true)).toContain("there is no time zone 'Europe/Berln'");
+    await imports({ parameters: [{ ...PLACE, component: 'schedule', value }] });
+    expect(await management.schedules.resume(PLACE, ADMINISTRATOR)).toMatchObject({ ok: true });
+  });
+
   it('has a dry run with the warnings of the command', () => {
     expect(dryRun({ cron: '0 3 * * ? *', zone: 'BST', key: 'jobs' })).toMatchObject({
       value: { warnings: [expect.stringContaining('EventBridge'), expect.stringContaining('Asia/Dhaka')] },
