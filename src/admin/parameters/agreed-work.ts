@@ -162,7 +162,7 @@ export abstract class AgreedWork {
   }
 
   /** Further fields of the next consent or pause. Called before the definition changes. */
-  protected consentFields(_place: NameInVhost): JsonObject {
+  protected consentFields(_key: NameInVhost): JsonObject {
     return {};
   }
 

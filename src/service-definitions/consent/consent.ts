@@ -44,13 +44,13 @@ export class Consent {
   }
 
   /** Whether an operator has paused the work, with this definition or an earlier one. */
-  hasPauseMark(place: NameInVhost, parameters: Pick<ParametersView, 'get'>): boolean {
-    return this.stored(place, parameters)?.paused !== undefined;
+  hasPauseMark(work: NameInVhost, parameters: Pick<ParametersView, 'get'>): boolean {
+    return this.stored(work, parameters)?.paused !== undefined;
   }
 
   /** The fields of the last consent or pause, whichever definition it was for. */
-  stored(place: Pick<ParameterKey, 'vhost' | 'name'>, parameters: Pick<ParametersView, 'get'>): JsonObject | undefined {
-    const fields = parseJson(parameters.get(this.key(place))?.value ?? '');
+  stored(work: Pick<ParameterKey, 'vhost' | 'name'>, parameters: Pick<ParametersView, 'get'>): JsonObject | undefined {
+    const fields = parseJson(parameters.get(this.key(work))?.value ?? '');
     return isJsonObject(fields) ? fields : undefined;
   }
 

@@ -6,7 +6,7 @@ import { producerSequenceOf } from '../../../src/message/publish-numbers.ts';
 import { LASTING_PUBLISHERS_MAX } from '../../../src/queue/commands/limits.ts';
 import { Scene } from './watched-scene.ts';
 
-const PLACE = { vhost: '/', queue: 'mails', exchange: undefined };
+const LOCATION = { vhost: '/', queue: 'mails', exchange: undefined };
 const REFUSED = expect.stringMatching(/another restore has stored messages.*--again/);
 
 /** A queue whose three messages are in a backup, and were purged afterwards. */
@@ -19,7 +19,7 @@ async function backedUp(nodes: number) {
   await scene.publish('mails', 3);
   const pieces: StoredPiece[] = await client.answer(
     'the backup',
-    Array.fromAsync(stored.read(PLACE)).then(pages => pages.flatMap(page => (page.ok ? page.value : []))),
+    Array.fromAsync(stored.read(LOCATION)).then(pages => pages.flatMap(page => (page.ok ? page.value : []))),
   );
   const backedUpAtMs = client.node.clock.wallMs();
   /** Returns the number of stored messages, or the refusal. */
@@ -27,7 +27,7 @@ async function backedUp(nodes: number) {
     await scene.done(client.session.purgeQueue('mails'));
     await shell.world.run(1_000);
     const single = { digest: Uint8Array.of(1), again: false, backedUpAtMs, ...more };
-    const result = await client.answer('the restore', stored.storer().store(PLACE, pieces, single));
+    const result = await client.answer('the restore', stored.storer().store(LOCATION, pieces, single));
     return result.ok ? result.value.stored : brokerErrorText(result.error);
   }
   return { scene, restore };

@@ -5,7 +5,7 @@ import { SystemPasswordHasher } from '../../../src/node/password-hasher.ts';
 import { DURABLE_ONLY, SHOVEL, shovelConsent } from '../../../src/service-definitions/shovel/consent.ts';
 import { Scene } from './watched-scene.ts';
 
-const PLACE = { vhost: '/', name: 'tap' };
+const LOCATION = { vhost: '/', name: 'tap' };
 const VALUE = {
   'src-uri': 'amqp://narrow:narrow@',
   'src-exchange': 'amq.fanout',
@@ -20,7 +20,7 @@ async function storedShovel(fields: Partial<typeof DURABLE_ONLY>) {
   const users = new AccessAdministration(scene.client.gateway, new SystemPasswordHasher());
   await scene.done(users.putUser({ user: 'narrow', tags: [], password: { clear: 'narrow' } }));
   await scene.done(users.setPermissions({ user: 'narrow', vhost: '/', ...patterns }));
-  const definition = { ...PLACE, component: SHOVEL, value: JSON.stringify(VALUE) };
+  const definition = { ...LOCATION, component: SHOVEL, value: JSON.stringify(VALUE) };
   for (const parameter of [definition, shovelConsent.to(definition, 0, fields)])
     await scene.done(scene.client.gateway.changeParameter({ kind: 'set-parameter', ...parameter }));
   const { shovels } = scene.watched.management;
@@ -28,8 +28,8 @@ async function storedShovel(fields: Partial<typeof DURABLE_ONLY>) {
   const rows = [];
   for (const steps of [
     [],
-    [() => shovels.pause(PLACE), () => shovels.resume(PLACE, ADMINISTRATOR)],
-    [() => shovels.set(PLACE, VALUE, ADMINISTRATOR)],
+    [() => shovels.pause(LOCATION), () => shovels.resume(LOCATION, ADMINISTRATOR)],
+    [() => shovels.set(LOCATION, VALUE, ADMINISTRATOR)],
   ]) {
     for (const step of steps) await scene.done(step());
     await scene.shell.world.run(4_000);

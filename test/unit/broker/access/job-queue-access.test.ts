@@ -120,7 +120,7 @@ describe('dead letters that pass a named exchange', () => {
     },
   );
 
-  it('are refused for each declaration that would complete the way of a message that waits already', () => {
+  it('are refused for each declaration that would complete the route of a message that waits already', () => {
     for (const name of ['mails.x', 'mails.y']) exchange(name);
     bind('mails.y', 'mails.old');
     expect(mailer.publish('mails.hop', 'x')).toBe('routed');
