@@ -168,6 +168,14 @@ it('saves the ids of all queues before any message', async () => {
   expect(all.findIndex(({ messages }) => messages.length > 0)).toBeGreaterThan(lastIds);
 });
 
+it('saves a queue before the one that gets its dead letters', async () => {
+  await fill('parked', 1, {});
+  await fill('parking', 1, { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'parked' });
+  await warren('backup', file);
+  const saved = (await records()).filter(({ queue, messages }) => queue.startsWith('park') && messages.length > 0);
+  expect(saved.map(({ queue }) => queue)).toEqual(['parking', 'parked']);
+});
+
 it('restores a piped backup, refuses a cut one, and fails if its pipe is closed', async () => {
   await fill('piped', 2);
   const run = (words: string[], input?: Buffer) =>
