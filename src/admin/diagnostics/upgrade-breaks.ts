@@ -6,7 +6,6 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import { listText, type Problem } from '../../broker/operators/problem.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
-import type { ParametersView } from '../../broker/policies/parameters.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { hasJobIds, type QueueConfig } from '../../queue/commands/queue-config.ts';
@@ -101,7 +100,7 @@ const PARAMETER_BREAKS: readonly Break<Parameter>[] = [
 export async function upgradeBreaks(deps: UpgradeBreakDependencies): Promise<Problem[]> {
   const { gateway } = deps;
   if (gateway.version >= VERSIONS.v2_0_0) return [];
-  const finished = finishedSettings(gateway.parameters);
+  const finished = finishedSettings(gateway);
   const turns = turnsOf(deps);
   const found = new Map<Break<never>, Map<string, string[]>>();
   const check = <Affected>(breaks: readonly Break<Affected>[], object: Affected, vhost: string, name: string): void => {
@@ -128,14 +127,18 @@ export async function upgradeBreaks(deps: UpgradeBreakDependencies): Promise<Pro
   );
 }
 
-const finishedSettings = (parameters: ParametersView): QueueSettings =>
-  new QueueSettings({
-    version: 0,
-    clusterVersion: VERSIONS.v2_0_0,
-    revisionOf: () => 0,
-    hasPolicies: vhost => parameters.hasPolicies(vhost),
-    policiesOf: vhost => parameters.policiesOf(vhost),
-    get: key => parameters.get(key),
-    list: () => parameters.list(),
-    jobSettings: queue => parameters.jobSettings(queue),
-  });
+const finishedSettings = ({ parameters, topology }: Gateway): QueueSettings =>
+  new QueueSettings(
+    {
+      version: 0,
+      clusterVersion: VERSIONS.v2_0_0,
+      revisionOf: () => 0,
+      hasPolicies: vhost => parameters.hasPolicies(vhost),
+      policiesOf: vhost => parameters.policiesOf(vhost),
+      get: key => parameters.get(key),
+      list: () => parameters.list(),
+      jobSettings: queue => parameters.jobSettings(queue),
+    },
+    undefined,
+    () => topology,
+  );
