@@ -1,11 +1,11 @@
-import type { Checkout } from './checkout.ts';
+import { type Checkout, filesIn } from './checkout.ts';
 import { type Ledger, type Line, lineOf } from './ledger.ts';
-import type { Form, Row } from './row.ts';
+import { CORE, type Form, type Row, wordsOf } from './row.ts';
 
 export interface Choice {
   readonly row: Row;
   readonly form: Form;
-  /** The form has not passed since the row's paths last changed. */
+  /** The form has not passed since the row's paths, or for a full form of the guarantee `CORE`, last changed. */
   readonly isDue: boolean;
   readonly reason: string;
 }
@@ -28,15 +28,22 @@ const byUrgency = (a: Standing, b: Standing): number =>
  * whose paths have changed since their pass, and the others. Within each of these, the row with the narrowest changed path comes first,
  * and then the one that ran longest ago.
  *
- * Without `wanted`, each row has the form that a release needs, and also its other form if that has failed.
+ * Without `wanted`, each row has the form that a release still needs, and also its other form if that has failed. That is the short form,
+ * unless the row checks the guarantee and `CORE` has changed since the pass of its full form.
  */
 export function choose(rows: readonly Row[], ledger: Ledger, checkout: Checkout, wanted?: Form): Choice[] {
   return rows
     .flatMap(row => {
       const failed = ledger.filter(line => line.row === row.name && line.result === 'failed').map(({ form }) => form);
-      const standing = (form: Form): Standing => standingOf(row, lineOf(ledger, row.name, form), checkout);
-      const forms = new Set<Form>(wanted === undefined ? [...failed, row.release ?? 'short'] : [wanted]);
+      const standing = (form: Form): Standing =>
+        standingOf(lineOf(ledger, row.name, form), checkout, 'its paths', files => checkout.distance(row, files));
+      const ofCore = standingOf(lineOf(ledger, row.name, 'full'), checkout, 'the core', files =>
+        wordsOf(CORE).some(path => filesIn(path, files).length > 0) ? 0 : undefined,
+      );
+      const needsFull = wanted === undefined && row.release === 'full' && ofCore.urgency !== 'passed';
+      const forms = new Set<Form>(wanted === undefined ? [...failed, needsFull ? 'full' : 'short'] : [wanted]);
       return [...forms].map(form => {
+        if (needsFull && form === 'full') return { row, form, ...ofCore };
         // A pass of the full form also counts for the short one, but repairs no failure of it.
         const proofs: Form[] = failed.length === 0 ? [form, 'full'] : [form];
         return { row, form, ...proofs.map(standing).sort(byUrgency).at(-1)! };
@@ -46,19 +53,25 @@ export function choose(rows: readonly Row[], ledger: Ledger, checkout: Checkout,
     .map(({ row, form, urgency, reason }) => ({ row, form, isDue: urgency !== 'passed', reason }));
 }
 
-function standingOf(row: Row, line: Line | undefined, checkout: Checkout): Standing {
+/** `distanceOf` returns undefined if none of the changed files is among those that `what` names. */
+function standingOf(
+  line: Line | undefined,
+  checkout: Checkout,
+  what: string,
+  distanceOf: (changed: readonly string[]) => number | undefined,
+): Standing {
   const ended = line?.ended ?? '';
-  const edited = checkout.distance(row, checkout.uncommitted);
+  const edited = distanceOf(checkout.uncommitted);
   if (edited !== undefined)
-    return { urgency: 'uncommitted', distance: edited, ended, reason: 'its paths have uncommitted changes' };
+    return { urgency: 'uncommitted', distance: edited, ended, reason: `there are uncommitted changes in ${what}` };
   const unproven = (reason: string): Standing => ({ urgency: 'unproven', distance: 0, ended, reason });
   if (line === undefined) return unproven('it has never run');
   if (line.result === 'failed') return unproven(`it failed on ${line.commit}`);
   if (line.commit.endsWith('+')) return unproven('it passed with uncommitted changes');
   const changed = checkout.changedSince(line.commit);
   if (changed === undefined) return unproven(`it passed on ${line.commit}, which this clone does not have`);
-  const distance = checkout.distance(row, changed);
+  const distance = distanceOf(changed);
   return distance === undefined
     ? { urgency: 'passed', distance: 0, ended, reason: `it passed at ${ended}` }
-    : { urgency: 'changed', distance, ended, reason: `its paths have changed since ${line.commit}` };
+    : { urgency: 'changed', distance, ended, reason: `there are changes in ${what} since ${line.commit}` };
 }

@@ -215,7 +215,6 @@ export const FAULTS: readonly Row[] = [
       src/cli/server/run-server.ts src/broker/session/consuming src/queue/*/node-commands.ts`,
     short: [tests('serial', 'rolling-restart')],
     full: [tests('serial', 'rolling-restart jobs-over-restarts')],
-    release: 'full',
   },
   {
     name: 'bad-starts',
@@ -267,7 +266,6 @@ export const FAULTS: readonly Row[] = [
       src/cluster/metadata/formation.ts`,
     short: [only('switches nothing', tests('serial', 'failover-commands'))],
     full: [tests('serial', 'failover-commands')],
-    release: 'full',
   },
   {
     name: 'outliving-workers',
@@ -311,7 +309,6 @@ export const FAULTS: readonly Row[] = [
       docs/operate/upgrade.md docs/operate/nodes.md`,
     short: [only('gets back one queue', tests('serial', 'standby-manual'))],
     full: [tests('serial', 'standby-manual')],
-    release: 'full',
   },
   {
     name: 'standby-old-data',

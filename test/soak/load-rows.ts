@@ -253,7 +253,6 @@ export const LOAD: readonly Row[] = [
       src/services/pump src/protocols/grpc src/grpc-wire`,
     short: [only('that were rejected', tests('serial', 'largest-message'))],
     full: [tests('serial', 'largest-message')],
-    release: 'full',
   },
   {
     name: 'deaf-consumer',

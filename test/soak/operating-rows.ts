@@ -83,7 +83,6 @@ export const OPERATING: readonly Row[] = [
     paths: 'web src/protocols/http src/admin src/admin/diagnostics src/services/clearing src/node/tokens',
     short: [tests('page', 'overview actions jobs')],
     full: [tests('page')],
-    release: 'full',
   },
   {
     name: 'page',

@@ -10,6 +10,9 @@ export const GUARANTEE = readdirSync(join(import.meta.dirname, '../../src'))
   .concat('package-lock.json')
   .join(' ');
 
+/** A release needs the full forms of the guarantee's rows once, after the last change of these folders. */
+export const CORE = 'src/raft src/storage src/replication src/queue';
+
 /** One check that `.ci/run` leaves out, or runs only in part. */
 export interface Row {
   readonly name: string;
@@ -26,7 +29,7 @@ export interface Row {
   readonly short: readonly Step[];
   /** The same as the short form if it is missing. */
   readonly full?: readonly Step[];
-  /** A release needs the full form if the row checks the guarantee, or if its short form leaves out tests. */
+  /** The row checks the guarantee, so a release needs a pass of its full form with today's `CORE`. */
   readonly release?: 'full';
 }
 

@@ -106,10 +106,20 @@ it('a short pass neither replaces nor renews the full one that a release needs',
   ran('wide', 4, { form: 'full' });
   ran('wide', 5);
   expect(dueForRelease()).toEqual([]);
-  write('src/log.ts', 'changed');
+  write('src/raft/log.ts', 'changed');
+  expect(dueForRelease()).toEqual(['wide full']);
   commit();
   ran('wide', 6);
   expect(dueForRelease()).toEqual(['wide full']);
+});
+
+it('after a repair outside the core, a release needs only the short forms that it concerns', () => {
+  ran('wide', 4, { form: 'full' });
+  write('src/log.ts', 'changed');
+  commit();
+  expect(dueForRelease()).toEqual(['wide short']);
+  ran('wide', 5);
+  expect(dueForRelease()).toEqual([]);
 });
 
 it.each<[Form, Form]>([

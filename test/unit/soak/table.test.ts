@@ -13,8 +13,8 @@ const names = ROWS.map(({ name }) => name);
 const isWhole = ({ words }: Step): boolean => words === undefined;
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-it('each test file runs whole in `.ci/run` or in `.ci/before-release`, in each of its projects', () => {
-  const steps = ROWS.flatMap(row => stepsOf(row, row.release ?? 'short')).filter(isWhole);
+it('each test file runs whole in `.ci/run` or in a row, in each of its projects', () => {
+  const steps = ROWS.flatMap(row => [...row.short, ...stepsOf(row, 'full')]).filter(isWhole);
 
   const words = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--json'];
   const listed: { file: string; projectName: string }[] = JSON.parse(
