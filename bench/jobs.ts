@@ -12,7 +12,7 @@ import { median } from './peers/report.ts';
  * The calls of applications, with the job API and with BullMQ. All peers run all the time. Each habit first warms each of them up, and then
  * runs at one after the other in each round. Prints the medians of the rounds.
  *
- *   npm run bench -- jobs [--peers one,bullmq,three,postgresql --habits 'call:1 call:100' --seconds 2 --rounds 3 --warm-seconds 4]
+ *   npm run bench -- jobs [--peers one,bullmq,three,postgresql --habits 'call:1 call:100' --seconds 2 --rounds 3 --warm-seconds 6]
  *
  * `one` and `three` are numbers of nodes. `one-before` and `three-before` use the built checkout in `--before`.
  * With three nodes, the client is at the queue's leader in the first round, and at the next node in each further round.
@@ -27,11 +27,13 @@ const { values } = parseArgs({
     habits: { type: 'string', default: HABITS },
     seconds: { type: 'string', default: '2' },
     rounds: { type: 'string', default: '3' },
-    'warm-seconds': { type: 'string', default: '4' },
+    'warm-seconds': { type: 'string', default: '6' },
     before: { type: 'string', default: '.' },
   },
 });
 const ROOT = join(import.meta.dirname, '..');
+/** A node compiles its code for clients only when it has one, so the warm-up has the client at each node in turn, as the rounds do. */
+const WARM_TURNS = 3;
 /** The peers of the habits that not all have. */
 const OWN_PEERS: Readonly<Record<string, readonly string[]>> = {
   batch: ['one', 'three', 'bullmq'],
@@ -113,11 +115,12 @@ for (const word of values.habits.split(' ')) {
   const [habit, lanes] = word.split(':') as [string, string];
   const sides = peers.map(side => ({ ...side, rounds: [] as Figures[] }));
   const able = sides.filter(({ name }) => OWN_PEERS[habit]?.includes(name) ?? true);
-  const run = (peer: Peer, seconds: string, round: number): Promise<Figures> =>
-    peer.run({ queue: `habit-${randomUUID()}`, habit, lanes: Number(lanes), seconds: Number(seconds) }, round);
-  // A client that is not at the leader's node also runs the code between nodes.
-  if (values['warm-seconds'] !== '0') for (const { peer } of able) await run(peer, values['warm-seconds'], 1);
+  const run = (peer: Peer, seconds: number, round: number): Promise<Figures> =>
+    peer.run({ queue: `habit-${randomUUID()}`, habit, lanes: Number(lanes), seconds }, round);
+  const warmSeconds = Number(values['warm-seconds']) / WARM_TURNS;
+  for (let turn = 0; turn < WARM_TURNS && warmSeconds > 0; turn++)
+    for (const { peer } of able) await run(peer, warmSeconds, turn);
   for (let round = 0; round < Number(values.rounds); round++)
-    for (const { peer, rounds } of able) rounds.push(await run(peer, values.seconds, round));
+    for (const { peer, rounds } of able) rounds.push(await run(peer, Number(values.seconds), round));
   console.log(`| ${word} | ${sides.map(({ rounds }) => cellOf(rounds, sides[0]!.rounds)).join(' | ')} |`);
 }

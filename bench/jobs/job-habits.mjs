@@ -188,7 +188,7 @@ const RUNS = {
   singles: (jobs, count) => bulk(jobs, count, jobs.addAll, (_, done) => done === count),
   add: (jobs, lanes) => measured(() => repeat(lanes, jobs.add)),
   async work(jobs, lanes) {
-    const count = seconds * (lanes === 1 ? 1000 : 5000);
+    const count = Math.ceil(seconds * (lanes === 1 ? 1000 : 5000));
     let [left, done, worker] = [count, 0];
     await inLanes(100, async () => {
       while (left-- > 0) await jobs.add();
