@@ -51,10 +51,10 @@ export class IdTable {
     const slots = this.#tables[id[0] >>> 24];
     if (slots === undefined) return NOT_FOUND;
     const mask = slots.length - 1;
-    const tag = id[2] % TAGS;
+    const tag = tagIn(id[2]);
     for (let at = id[1] & mask; slots[at] !== 0; at = (at + 1) & mask) {
       const value = slots[at]!;
-      if (value % TAGS === tag && this.#isAt(positionIn(value), id)) return positionIn(value);
+      if (tagIn(value) === tag && this.#isAt(positionIn(value), id)) return positionIn(value);
     }
     return NOT_FOUND;
   }
@@ -77,9 +77,9 @@ export class IdTable {
     if (slots === undefined || (this.#used[number] ?? 0) >= slots.length * LOAD_MAX)
       slots = this.#resize(number, slots === undefined ? FIRST_SLOTS : slots.length * 2);
     const mask = slots.length - 1;
-    const tag = id[2] % TAGS;
+    const tag = tagIn(id[2]);
     let at = id[1] & mask;
-    while (slots[at] !== 0 && !(slots[at]! % TAGS === tag && this.#isAt(positionIn(slots[at]!), id)))
+    while (slots[at] !== 0 && !(tagIn(slots[at]!) === tag && this.#isAt(positionIn(slots[at]!), id)))
       at = (at + 1) & mask;
     const before = slots[at]!;
     if (before === 0) {
@@ -152,5 +152,7 @@ export class IdTable {
   }
 }
 
-const slotOf = (id: Digest, position: number): number => (position + 1) * TAGS + (id[2] % TAGS);
+/** `%` takes many times as long for numbers above 2^31. */
+const tagIn = (value: number): number => value & (TAGS - 1);
+const slotOf = (id: Digest, position: number): number => (position + 1) * TAGS + tagIn(id[2]);
 const positionIn = (value: number): number => Math.floor(value / TAGS) - 1;
