@@ -48,7 +48,6 @@ export const PropertyFlag = {
   appId: 0x0008,
   clusterId: 0x0004,
 } as const satisfies Record<Exclude<keyof BasicProperties, 'sections'>, number>;
-const PROPERTY_NAMES = Object.keys(PropertyFlag) as (keyof typeof PropertyFlag)[];
 /** Bit 1 has no meaning in the basic class. Bit 0 announces more flags, which the class does not have. */
 export const UNKNOWN_FLAGS = 0x0003;
 
@@ -101,39 +100,39 @@ export interface PropertiesToEncode extends Omit<BasicProperties, 'headers'> {
 /** `allocate` returns the memory for the result. Without it, the result has its own. */
 export function encodeProperties(properties: PropertiesToEncode, allocate?: (bytes: number) => Uint8Array): Uint8Array {
   writer.length = 0;
-  writer.u16(flagsOf(properties));
-  writeShortstr(writer, properties.contentType);
-  writeShortstr(writer, properties.contentEncoding);
-  const { headers, sections } = properties;
+  writer.u16(0);
+  writeText(PropertyFlag.contentType, properties.contentType);
+  writeText(PropertyFlag.contentEncoding, properties.contentEncoding);
+  const { headers, sections, deliveryMode, priority, timestamp } = properties;
   if (sections !== undefined) {
-    writeTable(writer, [[SECTIONS, { type: 'bytes', value: sections }], ...(headers ?? [])]);
-  } else if (headers !== undefined) writeTable(writer, headers);
-  if (properties.deliveryMode !== undefined) writer.u8(properties.deliveryMode);
-  if (properties.priority !== undefined) writer.u8(properties.priority);
-  writeShortstr(writer, properties.correlationId);
-  writeShortstr(writer, properties.replyTo);
-  writeShortstr(writer, properties.expiration);
-  writeShortstr(writer, properties.messageId);
-  if (properties.timestamp !== undefined) writer.bits64(properties.timestamp);
-  writeShortstr(writer, properties.type);
-  writeShortstr(writer, properties.userId);
-  writeShortstr(writer, properties.appId);
-  writeShortstr(writer, properties.clusterId);
+    writeTable(flagged(PropertyFlag.headers), [[SECTIONS, { type: 'bytes', value: sections }], ...(headers ?? [])]);
+  } else if (headers !== undefined) writeTable(flagged(PropertyFlag.headers), headers);
+  if (deliveryMode !== undefined) flagged(PropertyFlag.deliveryMode).u8(deliveryMode);
+  if (priority !== undefined) flagged(PropertyFlag.priority).u8(priority);
+  writeText(PropertyFlag.correlationId, properties.correlationId);
+  writeText(PropertyFlag.replyTo, properties.replyTo);
+  writeText(PropertyFlag.expiration, properties.expiration);
+  writeText(PropertyFlag.messageId, properties.messageId);
+  if (timestamp !== undefined) flagged(PropertyFlag.timestamp).bits64(timestamp);
+  writeText(PropertyFlag.type, properties.type);
+  writeText(PropertyFlag.userId, properties.userId);
+  writeText(PropertyFlag.appId, properties.appId);
+  writeText(PropertyFlag.clusterId, properties.clusterId);
   if (allocate === undefined) return writer.finish();
   const result = allocate(writer.length);
   copyRun(writer.bytes, 0, writer.length, result, 0);
   return result;
 }
 
-const writeShortstr = (writer: AmqpWriter, value: string | undefined): void => {
-  if (value !== undefined) writer.shortstr(value);
-};
+/** Sets the flag of a property, and returns the writer for its value. */
+function flagged(flag: number): AmqpWriter {
+  writer.bytes[0]! |= flag >> 8;
+  writer.bytes[1]! |= flag & 0xff;
+  return writer;
+}
 
-function flagsOf(properties: PropertiesToEncode): number {
-  let flags = 0;
-  for (const name of PROPERTY_NAMES) if (properties[name] !== undefined) flags |= PropertyFlag[name];
-  if (properties.sections !== undefined) flags |= PropertyFlag.headers;
-  return flags;
+function writeText(flag: number, value: string | undefined): void {
+  if (value !== undefined) flagged(flag).shortstr(value);
 }
 
 /** The priority in valid properties. */
@@ -147,8 +146,7 @@ export function priorityOf(bytes: Uint8Array): number | undefined {
 }
 
 /** The id by which clients ask for the state of a job: that in its message id, or else its correlation id, as in tasks of Celery. */
-export function trackedIdOf(bytes: Uint8Array): string | undefined {
-  const id = messageIdOf(bytes);
+export function trackedIdOf(bytes: Uint8Array, id = messageIdOf(bytes)): string | undefined {
   if (id !== undefined && id !== '') return jobIdOf(id);
   const flags = (bytes[0]! << 8) | bytes[1]!;
   if ((flags & PropertyFlag.correlationId) === 0) return undefined;
@@ -186,8 +184,8 @@ function correlationIdStart(bytes: Uint8Array, flags: number): number {
 }
 
 /** The position of the headers, or of the next property if there are none. */
-export function headersStart(bytes: Uint8Array, flags: number): number {
-  let at = 2;
+export function headersStart(bytes: Uint8Array, flags: number, start = 0): number {
+  let at = start + 2;
   if (flags & PropertyFlag.contentType) at += 1 + bytes[at]!;
   if (flags & PropertyFlag.contentEncoding) at += 1 + bytes[at]!;
   return at;
@@ -198,10 +196,7 @@ const SECTIONS_HEAD = fieldHead(SECTIONS, 'x');
 /** Whether the properties at `start` have `sections`. Called for each delivery. */
 export function hasSections(bytes: Uint8Array, start: number): boolean {
   if ((bytes[start]! & (PropertyFlag.headers >> 8)) === 0) return false;
-  let at = start + 2;
-  if (bytes[start]! & (PropertyFlag.contentType >> 8)) at += 1 + bytes[at]!;
-  if (bytes[start]! & (PropertyFlag.contentEncoding >> 8)) at += 1 + bytes[at]!;
-  at += 4;
+  const at = headersStart(bytes, bytes[start]! << 8, start) + 4;
   for (let i = 0; i < SECTIONS_HEAD.length; i++) if (bytes[at + i] !== SECTIONS_HEAD[i]) return false;
   return true;
 }

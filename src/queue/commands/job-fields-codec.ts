@@ -39,8 +39,13 @@ const ORIGINS: readonly JobOrigin[] = Array.from({ length: KEYED }, (_, bits) =>
   bits === 0 ? PUBLISHED : Object.fromEntries(ORIGIN_BITS.map((name, i) => [name, (bits & (1 << i)) !== 0])),
 );
 
-const bitsOf = (origin: JobOrigin): number =>
-  origin === PUBLISHED ? 0 : ORIGIN_BITS.reduce((bits, name, i) => (origin[name] ? bits | (1 << i) : bits), 0);
+const BIT_OF = new Map<string, number>(ORIGIN_BITS.map((name, i) => [name, 1 << i]));
+
+function bitsOf(origin: JobOrigin): number {
+  let bits = 0;
+  for (const name in origin) if (origin[name as keyof JobOrigin]) bits |= BIT_OF.get(name)!;
+  return bits;
+}
 
 /** The entries of a message. Undefined: it has none. */
 export function jobEntriesOf(fields: JobFields): readonly PublishId[] | undefined {

@@ -11,7 +11,7 @@ import {
   ownRetriesOf,
   RETRY_HEADERS,
 } from '../../../message/own-retries.ts';
-import { decodeProperties, PropertyFlag } from '../../../message/properties.ts';
+import { decodeProperties } from '../../../message/properties.ts';
 import { writeCommand } from '../../../queue/commands/command-table.ts';
 import { failuresIn, isProbeIn } from '../../../queue/commands/limits.ts';
 import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
@@ -34,10 +34,9 @@ const DELAYS = encodedName('x-warren-retry-').slice(1);
 
 /** The attempts and delays of a job that this queue delivers. Undefined: it has none, or is a dead letter of another queue, which they were meant for. */
 export function ownRetriesIn(content: Uint8Array, queue: string): OwnRetries | undefined {
-  if ((content[propertiesStart(content)]! & (PropertyFlag.headers >> 8)) === 0) return undefined;
-  const { properties } = decodeMessageBlock(content);
-  if (!mayHaveHeader(properties, ATTEMPTS) && !mayHaveHeader(properties, DELAYS)) return undefined;
-  const headers = decodeProperties(properties)?.headers;
+  const start = propertiesStart(content);
+  if (!mayHaveHeader(content, ATTEMPTS, start) && !mayHaveHeader(content, DELAYS, start)) return undefined;
+  const headers = decodeProperties(decodeMessageBlock(content).properties)?.headers;
   const hasFailedElsewhere = deathsByClients(headers) > 0 && !failedIn(headers).includes(queue);
   if (hasFailedElsewhere || queueOfFailed(queue) !== undefined) return undefined;
   const own = ownRetriesOf(headers);

@@ -58,10 +58,9 @@ export function messageGroupNameIn(header: string, headers: FieldTable | undefin
 
 const idIn = (
   message: Pick<Routable, 'headers'>,
-  properties: Uint8Array,
+  messageId: string | undefined,
   header: string,
-): string | FieldValue | undefined =>
-  (header === MESSAGE_ID && messageIdOf(properties)) || message.headers()?.get(header);
+): string | FieldValue | undefined => (header === MESSAGE_ID && messageId) || message.headers()?.get(header);
 
 /**
  * The ids of a message in these headers. Undefined if it has none. `retryId`: the message id of a published retry. It replaces
@@ -75,9 +74,10 @@ export function publishIdsOf(
   retryId?: string,
 ): PublishId[] | undefined {
   const ids: PublishId[] = [];
+  const messageId = messageIdOf(properties);
   let last: { readonly content: string | Uint8Array; readonly digest: Digest } | undefined;
   for (const header of headers) {
-    const id = header === TRACKED_ID ? trackedIdOf(properties) : idIn(message, properties, header);
+    const id = header === TRACKED_ID ? trackedIdOf(properties, messageId) : idIn(message, messageId, header);
     const given = typeof id === 'string' ? id : id && contentOf(id);
     if (given === undefined) continue;
     const isInherited = header !== TRACKED_ID && header !== MESSAGE_ID && isCeleryRetry(message.headers());
