@@ -15,6 +15,8 @@ import { wantedPositions } from './wanted-positions.ts';
 /**
  * Deletes the messages of a queue that are selected, or that the filter certainly names. Repeated deletions have no effect, so the next worker
  * starts again.
+ *
+ * Consumers go on between two portions. So barriers are deleted first, or one would be delivered as soon as the rest of its group is gone.
  */
 export class Deletion extends TaskRun<TakenMessage> {
   readonly #request: RedriveRequest;
@@ -64,30 +66,73 @@ export class Deletion extends TaskRun<TakenMessage> {
 
   /** False: the worker must stop. */
   async #removeAll(queue: QueueRecord, summary: QueueSummary): Promise<boolean> {
-    const { count = Number.POSITIVE_INFINITY } = this.#request;
-    for await (const positions of this.#positionsIn(queue, summary)) {
-      const left = count - this.done!;
-      if (left <= 0) break;
-      const some = positions.slice(0, left);
-      const removed = await this.responseTo(() => removeFromPartitions(this.gateway, queue, some));
-      if (removed === undefined) return false;
-      this.#removed += removed;
-      this.#missed += some.length - removed;
+    if (!(await this.#removeBarriers(queue, summary))) return false;
+    const doubted = (doubts: Doubts | undefined): void => {
+      this.#doubts = addedDoubts(this.#doubts, doubts);
+    };
+    for await (const positions of this.#positionsIn(queue, summary, { doubted })) {
+      if (this.#left <= 0) break;
+      const missed = await this.#remove(queue, positions);
+      if (missed === undefined) return false;
+      this.#missed += missed;
     }
     return this.isWanted;
   }
 
-  async *#positionsIn(queue: QueueRecord, summary: QueueSummary): AsyncGenerator<readonly MessagePosition[]> {
+  /** The number of messages that the request still allows to delete. */
+  get #left(): number {
+    return Math.max(0, (this.#request.count ?? Number.POSITIVE_INFINITY) - this.done!);
+  }
+
+  /** Returns the number of messages that a consumer has, or that were gone. Undefined: the worker must stop. */
+  async #remove(queue: QueueRecord, positions: readonly MessagePosition[]): Promise<number | undefined> {
+    // A portion can take several commands.
+    const some = positions.slice(0, this.#left).sort((a, b) => b.position - a.position);
+    const removed = await this.responseTo(() => removeFromPartitions(this.gateway, queue, some));
+    if (removed === undefined) return undefined;
+    this.#removed += removed;
+    return some.length - removed;
+  }
+
+  /** False: the worker must stop. Selected messages are a single portion. */
+  async #removeBarriers(queue: QueueRecord, summary: QueueSummary): Promise<boolean> {
+    if (this.gateway.settings.of(queue).groupHeader === undefined || this.#request.positions !== undefined) return true;
+    const last = await this.#lastPosition(queue, summary);
+    for await (const positions of this.#positionsIn(queue, summary, { areBarriers: true })) {
+      const wanted = positions.filter(({ position }) => position <= last);
+      if ((await this.#remove(queue, wanted)) === undefined) return false;
+      if (wanted.length < positions.length) break;
+    }
+    return this.isWanted;
+  }
+
+  /** The position at which the request's `count` is reached. */
+  async #lastPosition(queue: QueueRecord, summary: QueueSummary): Promise<number> {
+    if (this.#request.count === undefined) return Number.POSITIVE_INFINITY;
+    let left = this.#left;
+    for await (const positions of this.#positionsIn(queue, summary)) {
+      if (left <= positions.length) return positions[left - 1]?.position ?? -1;
+      left -= positions.length;
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  async *#positionsIn(
+    queue: QueueRecord,
+    summary: QueueSummary,
+    {
+      doubted,
+      areBarriers,
+    }: { readonly doubted?: (doubts: Doubts | undefined) => void; readonly areBarriers?: true } = {},
+  ): AsyncGenerator<readonly MessagePosition[]> {
     const deps = { ask: this.#deps.ask, responseTo: this.responseTo };
-    const doubted = (doubts: Doubts | undefined): void => {
-      this.#doubts = addedDoubts(this.#doubts, doubts);
-    };
-    for (const [i, { queue: partition, isPart, request }] of wantedPartitions(
-      queue,
-      summary,
-      this.#request,
-    ).entries()) {
-      for await (const positions of wantedPositions({ ...partition, isPart }, request, deps, doubted)) {
+    for (const [i, { queue: partition, isPart, request }] of wantedPartitions(queue, summary, this.#request).entries()) {
+      for await (const positions of wantedPositions(
+        { ...partition, isPart },
+        { ...request, areBarriers },
+        deps,
+        doubted,
+      )) {
         yield queue.siblings === undefined
           ? positions
           : positions.map(place => ({ ...place, position: positionInQueue(i, place.position) }));

@@ -11,7 +11,13 @@ export type WantedPosition = MessagePosition & { readonly doubt?: Doubt | undefi
 /** The places of selected or matching messages, in their order and in portions. `doubted` is called for each answer of the leader. */
 export async function* wantedPositions(
   queue: Asked,
-  { places, through, areReturned, ...wanted }: PlacedRequest & Pick<SearchRequest, 'areReturned'>,
+  {
+    places,
+    through,
+    areReturned,
+    areBarriers,
+    ...wanted
+  }: PlacedRequest & Pick<SearchRequest, 'areReturned' | 'areBarriers'>,
   { ask, responseTo }: LeaderRequests,
   doubted: (doubts: Doubts | undefined) => void = () => {},
 ): AsyncGenerator<readonly WantedPosition[]> {
@@ -19,7 +25,7 @@ export async function* wantedPositions(
     yield places;
     return;
   }
-  const request = { search: searchIn(wanted), through, areReturned, countMax: WANTED_MAX, bytesMax: 0 };
+  const request = { search: searchIn(wanted), through, areReturned, areBarriers, countMax: WANTED_MAX, bytesMax: 0 };
   for (let from: FoundPage['next'], isFirst = true; isFirst || from !== undefined; isFirst = false) {
     const page: FoundPage | undefined = await responseTo(() => ask('found-messages', queue, { ...request, from }));
     if (page === undefined) return;

@@ -2,10 +2,12 @@ import { expect, it } from 'vitest';
 import { StoredIdentity } from '../../../src/broker/access/stored-users.ts';
 import { brokerErrorText } from '../../../src/broker/port/broker-error.ts';
 import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
-import { BATCH_HEADER } from '../../../src/message/batch.ts';
-import { table, text } from '../../harness/broker/metadata.ts';
+import { BARRIER_HEADER, BATCH_HEADER } from '../../../src/message/batch.ts';
+import { WANTED_MAX } from '../../../src/service-definitions/requests/redrive-request.ts';
+import { int, table, text } from '../../harness/broker/metadata.ts';
 import { ShellCluster } from './shell-cluster.ts';
 import { WatchedCluster } from './watched-cluster.ts';
+import { Scene } from './watched-scene.ts';
 
 it('refuses jobs on hold and batches until the upgrade is finished', async () => {
   const shell = await ShellCluster.formed({ version: OLDEST_VERSION });
@@ -29,4 +31,30 @@ it('refuses jobs on hold and batches until the upgrade is finished', async () =>
     );
     expect(declared.ok ? 'accepted' : brokerErrorText(declared.error)).toMatch(/upgrade|not implemented|not supported/);
   }
+});
+
+it.each([
+  [undefined, 0],
+  [WANTED_MAX + 1, 2],
+])('delivers no final job between two portions of a deletion (count: %s)', async (count, left) => {
+  const scene = await Scene.begin();
+  await scene.queue('parts', {
+    'x-group-header': text(BATCH_HEADER),
+    'x-group-concurrency': int(1_000),
+    'x-delayed-retry-min': int(86_400_000),
+  });
+  for (const [batch, parts] of [['may', WANTED_MAX] as const, ['june', 1] as const]) {
+    await scene.publish('parts', parts, { shop: text('a'), [BATCH_HEADER]: text(batch) });
+    await scene.publish('parts', 1, { shop: text('a'), [BATCH_HEADER]: text(batch), [BARRIER_HEADER]: text('true') });
+  }
+  const worker = await scene.worker('parts', 'return', 1_000);
+  await scene.shell.world.run(2_000);
+  const failures = worker.received.length;
+  const { redrives, tasks } = scene.watched.management;
+  const task = await scene.done(
+    redrives.delete({ vhost: '/', queue: 'parts', user: 'guest', search: { where: { shop: 'a' } }, count }),
+  );
+  const end = await scene.client.answer('the deletion', tasks.ended(task, 60_000));
+  expect([failures, worker.received.length]).toEqual([WANTED_MAX + 1, WANTED_MAX + 1]);
+  expect(end).toMatchObject({ state: 'done', done: WANTED_MAX + 3 - left });
 });
