@@ -2,7 +2,7 @@ import { digestOf } from '../lib/digest.ts';
 
 /**
  * A batch is a message group of parts, and a final job that is its barrier. A failed part is put on hold, so the final job runs when all
- * parts have succeeded. No queue knows more of a batch than that.
+ * parts have succeeded. Queues only add that a late part goes before the final job (`queue/rules/waiting/final-jobs.ts`).
  *
  * The parent chooses a random id for its batch. It is the name of the group and the id of the final job, and the ids of the parts follow
  * from it. The parent stores a `BatchRecord` as a result in its own queue, by which its handle finds the batch. The final job names the

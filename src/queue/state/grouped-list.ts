@@ -48,7 +48,7 @@ export class GroupedList extends MessageList implements IdStore {
     const columns = chunk.storage!.messageGroupColumns();
     columns.messageGroups[slot] = messageGroup;
     const head = this.#heads.find(idOf(messageGroup));
-    const last = head === NOT_FOUND ? position : this.#previousOf(head);
+    const last = head === NOT_FOUND ? position : this.previousOf(head);
     columns.previous.set(slot, last);
     columns.next.set(slot, head === NOT_FOUND ? position : head);
     if (head === NOT_FOUND) this.#heads.set(idOf(messageGroup), position);
@@ -148,7 +148,8 @@ export class GroupedList extends MessageList implements IdStore {
     return chunk.storage!.messageGroupOf(chunk.slotOf(position));
   }
 
-  #previousOf(position: number): number {
+  /** The message before this one in its group. The last one precedes the first one. */
+  previousOf(position: number): number {
     const chunk = this.chunkOfHeld(position);
     return chunk.storage!.messageGroups!.previous.at(chunk.slotOf(position));
   }

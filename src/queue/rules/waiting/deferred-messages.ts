@@ -57,13 +57,21 @@ export function endDeferral(state: ShardState, queue: QueueState): void {
   const mayBeDropped = queue.config.length?.overflow === 'drop-head' && !queue.isFollower(position);
   const isRetry = chunk.storage!.isRetry(slot);
   if ((messageGroup === undefined && !mayBeDropped) || isOver || queue.isSealed) messages.countAside(chunk, slot);
-  else moveToEnd(state, queue, chunk, slot, messageGroup);
+  else {
+    reached('shard.deferred-message-moves');
+    moveToEnd(state, queue, chunk, slot, messageGroup);
+  }
   if (isRetry && state.version >= VERSIONS.v2_0_0) allowSurplus(state, queue);
 }
 
-/** Moves a delayed message, which the queue does not count, to the end of the queue and of its group. */
-function moveToEnd(state: ShardState, queue: QueueState, from: ReferenceChunk, i: number, messageGroup?: number): void {
-  reached('shard.deferred-message-moves');
+/** Moves a message that waits aside, and is neither counted nor in a group, to the end of the queue and of this group. */
+export function moveToEnd(
+  state: ShardState,
+  queue: QueueState,
+  from: ReferenceChunk,
+  i: number,
+  messageGroup?: number,
+): void {
   const { messages, queuedIds, tracking } = queue;
   const { priority } = from;
   state.totalsOf(queue).repositioned++;
