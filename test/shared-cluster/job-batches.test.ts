@@ -277,6 +277,20 @@ it.concurrent.for([
   await expect(warren.jobs(`unfit-${name}`, { batches: true })).rejects.toThrow(text);
 });
 
+it.concurrent('refuses a batch in a part, but not in a final job', async ({ expect }) => {
+  const [parents, parts] = [await warren.jobs('nested'), await warren.jobs('nested-parts', { batches: true })];
+  const last = Promise.withResolvers<unknown>();
+  parents.work((_, job) => job.batch(parts, [1], { name: 'next' }));
+  parts.work((_, job) => (job.name === 'last' ? last.resolve(job.name) : job.batch(parts, [], { name: 'last' })));
+  await parents.publish({});
+  const failed = () => Array.fromAsync(parts.list({ state: 'failed' }));
+  await expect
+    .poll(failed)
+    .toMatchObject([{ attempts: 1, reason: expect.stringContaining('a part cannot have a batch') }]);
+  await parts.purge({ state: 'failed' });
+  expect(await last.promise).toBe('last');
+});
+
 it.concurrent('says what a queue lacks for batches', async ({ expect }) => {
   const plain = await warren.jobs('plain', { attempts: 1 });
   plain.work((_, job) => job.batch(plain, [1], { name: 'send' }));

@@ -93,6 +93,11 @@ export async function publishBatch(
   if (typeof items === 'string' || !(Symbol.iterator in Object(items) || Symbol.asyncIterator in Object(items)))
     refuse('the items', 'an array, a generator or a stream', items);
   if (parent.id === undefined) throw new PermanentError('a job without an id cannot have a batch');
+  const { headers } = parent.message;
+  if (BATCH_HEADER in headers && !(PARTS_HEADER in headers))
+    throw new PermanentError(
+      'a part cannot have a batch, because its own final job would not wait for it: add the items to the outer batch, or begin their batch in its final job',
+    );
   await checkQueue(parts, data);
   await new BatchPublisher(callsOf(parent, parent.id), parts).publish(items, name, data);
 }
