@@ -113,10 +113,17 @@ it.concurrent('publishAll reads a generator no further than to the first error',
   }
   const optionsOf = (number: unknown) => ({ id: number === 3_000 ? '' : `job-${number}` });
   await expect(jobs.publishAll(endless(), optionsOf)).rejects.toThrow('id must');
-  expect(read).toBeLessThan(3_010);
+  expect(read).toBe(3_001);
   expect((await jobs.counts()).waiting).toBe(read - 1);
   expect(await jobs.publishAll([0, 1, 5_000], optionsOf)).toBe(3);
   expect((await jobs.counts()).waiting).toBe(read);
+  const validate = async (value: unknown) => (value === 2 ? { issues: [{ message: 'even' }] } : { value });
+  const checked = await warren.jobs('generated-checked', { schema: { '~standard': { validate } } });
+  await expect(checked.publishAll([1, 2, 3])).rejects.toThrow('even');
+  await expect(
+    checked.publishAll([5, 7], number => ({ headers: { bad: number === 5 ? (Symbol() as never) : 0 } })),
+  ).rejects.toThrow('bad');
+  expect(await dataOf(checked, {})).toEqual([1]);
   await expect(jobs.publishAll('text')).rejects.toThrow('an array, a generator or a stream');
 });
 

@@ -8,7 +8,7 @@ import { type Link, pathOf } from '../link/link.ts';
 import { mayBeUnawaited } from '../link/unawaited.ts';
 import type { OnConfirm } from '../publishing/publisher.ts';
 import type { Broker } from '../queues/broker.ts';
-import { publishAll } from '../queues/publish-all.ts';
+import { type OnSend, publishAll } from '../queues/publish-all.ts';
 import { Queue, WAIT, type WaitOptions } from '../queues/queue.ts';
 import type { AsJson } from '../values/arriving-types.ts';
 import {
@@ -236,20 +236,20 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
   ): Promise<number> {
     const all = async (): Promise<number> => {
       if (optionsOf !== undefined) callback('optionsOf', optionsOf);
-      return publishAll(items, (data, index) => this.publish(data, optionsOf?.(data, index)));
+      return publishAll(items, (data, index, onSend) => this.#publish(data, optionsOf?.(data, index), onSend));
     };
     return mayBeUnawaited('publishAll', all(), this.#broker.link.notices);
   }
 
-  #publish(data: Input, options?: JobOptions): Promise<JobHandle<Result>> {
+  #publish(data: Input, options?: JobOptions, onSend?: OnSend): Promise<JobHandle<Result>> {
     try {
       const given = checked<JobOptions>('publish', options, JOB);
       const body = jsonOfData(data);
       // Another program may have raised the queue's limit since this one has declared it.
       if ((given.attempts ?? 0) > attemptsOf(this.#arguments)) this.#reading ??= this.#readArguments();
-      if (this.#reading === undefined) return this.#send(body, given);
+      if (this.#reading === undefined) return this.#send(body, given, onSend);
       const copy = { ...given, headers: { ...given.headers } };
-      return this.#broker.beforeClose(this.#reading.then(() => this.#send(body, copy)));
+      return this.#broker.beforeClose(this.#reading.then(() => this.#send(body, copy, onSend)));
     } catch (error) {
       return Promise.reject(error);
     }
@@ -265,7 +265,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     this.#reading = undefined;
   }
 
-  async #send(body: string, given: JobOptions): Promise<JobHandle<Result>> {
+  async #send(body: string, given: JobOptions, onSend: OnSend | undefined): Promise<JobHandle<Result>> {
     const { key, keepLast, id = key ?? randomUUID(), name: type, delayMs, group, priority, signal } = given;
     const isKeyed = key !== undefined;
     if (isKeyed && given.id !== undefined) throw invalid('a job has either an id or a key');
@@ -283,8 +283,18 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     const all = { messageId: id, type, timestamp, headers, contentType: JSON_TYPE, delayMs, group, priority, signal };
     const isNamed = isKeyed || given.id !== undefined;
     const idKind = keepLast ? 'last' : isKeyed ? 'key' : isNamed ? undefined : 'generated';
-    const send = (): Promise<void> =>
-      this.#broker.publish('', name, body, all as PublishOptions, isNamed ? onConfirm : undefined, idKind);
+    const send = (): Promise<void> => {
+      const confirm = this.#broker.publish(
+        '',
+        name,
+        body,
+        all as PublishOptions,
+        isNamed ? onConfirm : undefined,
+        idKind,
+      );
+      onSend?.(confirm);
+      return confirm;
+    };
     const { otel } = this.#broker;
     const traced = otel ? () => inSpan(otel, 'send', { queue: this.queue.name, id, headers }, send) : send;
     if (this.#schema === undefined) await traced();

@@ -64,7 +64,11 @@ export class Queue {
 
   async #publishAll(bodies: Iterable<Body> | AsyncIterable<Body>, options?: PublishOptions): Promise<number> {
     const common = checked<PublishOptions>('publishAll', options, PUBLISH);
-    return publishAll(bodies, body => this.#broker.publish('', this.name, body, common));
+    return publishAll(bodies, (body, _, onSend) => {
+      const confirm = this.#broker.publish('', this.name, body, common);
+      onSend(confirm);
+      return confirm;
+    });
   }
 
   /** Returns a consumer, over which you iterate to receive messages: `for await (const message of queue.consume())`. */

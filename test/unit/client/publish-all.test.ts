@@ -5,10 +5,11 @@ import { publishAll } from '../../../src/client/queues/publish-all.ts';
 function begin(count: number) {
   const open: { resolve(): void; reject(error: Error): void }[] = [];
   let hasEnded = false;
-  const done = publishAll(
-    new Array(count).fill('a'),
-    () => new Promise<void>((resolve, reject) => open.push({ resolve, reject })),
-  );
+  const done = publishAll(new Array(count).fill('a'), (_body, _index, onSend) => {
+    const confirm = new Promise<void>((resolve, reject) => open.push({ resolve, reject }));
+    onSend(confirm);
+    return confirm;
+  });
   void Promise.allSettled([done]).then(() => (hasEnded = true));
   return { open, done, hasEnded: () => hasEnded };
 }
@@ -37,4 +38,20 @@ it('publishes nothing more after an error, and throws the first one when all pub
   expect([open.length, hasEnded()]).toEqual([1_999, false]);
   for (const { reject } of open) reject(new Error('later'));
   await expect(done).rejects.toThrow('first');
+});
+
+it.each([
+  ['at once', undefined],
+  ['after some time', nextTurn],
+])('reads no item after one that is refused %s', async (_, check) => {
+  const read: number[] = [];
+  const done = publishAll([1, 2, 3, 4, 5], async (item, _index, onSend) => {
+    read.push(item);
+    if (check) await check();
+    const confirm = item === 2 ? Promise.reject(new Error('invalid')) : nextTurn();
+    onSend?.(confirm);
+    await confirm;
+  });
+  await expect(done).rejects.toThrow('invalid');
+  expect(read).toEqual([1, 2]);
 });
