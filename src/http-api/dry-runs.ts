@@ -19,6 +19,7 @@ export const STAYS = {
   running: 'with a consumer; cancel such a job with warren messages cancel',
   ownTime: 'a retry that Celery has published without warren_celery 1.1 waits for its own time (eta)',
   keyTaken: 'the target queue takes only one job with a key at a time',
+  superseded: 'the target queue has had a newer job with the same key',
   notRetrying: 'not waiting for a retry',
   risky: 'jobs that still wait or run, or were cancelled; --all-states includes them',
   attempt: 'further attempts at the same jobs, which would run more than once; --offset N names one',

@@ -18,6 +18,12 @@ export const SCHEDULE_HEADER = 'x-schedule';
 export const ID_HEADER = 'x-deduplication-header';
 
 /**
+ * The header with the time of the publish, in ms since 1970. Jobs with `keepLast` have it, and the messages of queues that keep the last
+ * one with each id. So an older message that returns never replaces a newer one.
+ */
+export const PUBLISH_TIME = 'x-publish-time';
+
+/**
  * The key of the job with this message id. `header` returns the value of a header. A handler may pass its headers on to a new job, so the
  * key counts only if one of them repeats the id.
  */
@@ -38,3 +44,18 @@ export const replacedBy = (jobId: string): string => REPLACED_BY + jobId;
 /** The id of the newer job in such a reason. */
 export const successorIn = (reason: string | undefined): string | undefined =>
   reason?.startsWith(REPLACED_BY) ? reason.slice(REPLACED_BY.length) : undefined;
+
+/** The id of the record whose reason is the publish time of a job with `keepLast` that has returned to its queue, as after a redrive. */
+export const returnIdOf = (jobId: string): string => `x-warren-returned:${jobId}`;
+
+/** The last job that a queue has had with a key. */
+export interface LastJob {
+  readonly id: string;
+  readonly isInQueue: boolean;
+  /** Known only if the job has returned. Any other job has arrived after those that return now. */
+  readonly publishedMs: number | undefined;
+}
+
+/** Whether a returning job with `keepLast` must stay out, because it is there already, or its data would overwrite newer data. */
+export const isSuperseded = (id: string, publishedMs: number, last: LastJob): boolean =>
+  last.id === id ? last.isInQueue : (last.publishedMs ?? Number.POSITIVE_INFINITY) > publishedMs;

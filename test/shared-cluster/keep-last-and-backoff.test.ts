@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, it } from 'vitest';
 import { connect, RetryError, type Warren } from '../../src/client/client.ts';
+import { STAYS } from '../../src/http-api/dry-runs.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
@@ -59,6 +60,21 @@ it.concurrent('a cancellation by the key takes the running job and its follower'
   await expect
     .poll(async () => [(await running.status()).state, (await follower.status()).state])
     .toEqual(['cancelled', 'cancelled']);
+});
+
+it.concurrent('a redrive of failed keepLast jobs runs no stale data, as its dry run says', async ({ expect }) => {
+  const jobs = await warren.jobs('redriven-last', { attempts: 1 });
+  const seen: unknown[] = [];
+  await using _ = jobs.work(data => (seen.push(data) <= 2 ? Promise.reject(new Error('the index is down')) : data));
+  for (const data of ['old', 'new']) await expect((await jobs.publish(data, LAST)).result()).rejects.toThrow('is down');
+  await expect.poll(() => jobs.counts()).toMatchObject({ failed: 2 });
+  const dryRun = async () =>
+    (await http.ask('POST', '/api/warren/queues/%2F/redriven-last.failed/dry-run', { operation: 'redrive' })).json;
+  for (const messages of [1, 0]) {
+    expect(await dryRun()).toMatchObject({ messages, stays: { [STAYS.superseded]: 1 } });
+    expect([await jobs.retry({ state: 'failed' }), await jobs.job(LAST.key).result()]).toEqual([messages, 'new']);
+  }
+  expect(seen).toEqual(['old', 'new', 'new']);
 });
 
 it.concurrent('keepLast needs a key, and keeps the order of a group', async ({ expect }) => {

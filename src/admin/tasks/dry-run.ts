@@ -12,9 +12,11 @@ import type { QueuedJobState } from '../../http-api/job-states.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { succeeded } from '../../lib/result.ts';
+import { jobIdOf } from '../../message/job-id.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { keyIn } from '../../message/own-id.ts';
 import { decodeProperties } from '../../message/properties.ts';
+import { publishTimeIn } from '../../message/publish-time.ts';
 import {
   placed,
   type RedriveKind,
@@ -101,7 +103,9 @@ export async function dryRunPage(
     const destination = redriveTarget(deps.gateway, { ...request, vhost: source.vhost }, known, origin);
     if (typeof destination === 'string') return { state, stays: destination };
     const key = keyIn(known.messageId, known.headers);
-    return key === undefined ? { state } : { state, arrival: { target: destination.target, key } };
+    if (key === undefined) return { state };
+    const [id, publishedMs] = [jobIdOf(known.messageId!), publishTimeIn(known.headers)];
+    return { state, arrival: { target: destination.target, key, id, publishedMs } };
   };
   const states: { [State in QueuedJobState]?: number } = {};
   const stays: Record<string, number> = {};
@@ -115,7 +119,10 @@ export async function dryRunPage(
   if (!leftOut.ok) return leftOut;
   for (const { row, state, stays: own, arrival } of fates) {
     if (taken.length === count) break;
-    const why = arrival && leftOut.value.has(arrival) ? STAYS.keyTaken : own;
+    const why =
+      arrival && leftOut.value.has(arrival)
+        ? STAYS[arrival.publishedMs === undefined ? 'keyTaken' : 'superseded']
+        : own;
     if (why !== undefined) stays[why] = (stays[why] ?? 0) + 1;
     else {
       states[state] = (states[state] ?? 0) + 1;

@@ -1,5 +1,5 @@
 import { BARRIER_HEADER, BATCH_HEADER, PARENT_QUEUE_HEADER, PARTS_HEADER } from '../../message/batch.ts';
-import { ID_HEADER, KEY_HEADER, keyOf, RUN_HEADER } from '../../message/job-key.ts';
+import { ID_HEADER, KEY_HEADER, keyOf, PUBLISH_TIME, RUN_HEADER } from '../../message/job-key.ts';
 import { RETRY_HEADERS } from '../../message/own-retries.ts';
 import { type Message, RETRY, type RetryOptions } from '../consuming/message.ts';
 import { PROGRESS } from '../job-state/progress.ts';
@@ -13,7 +13,12 @@ import { type FinalJob, type Parent, partResults, publishBatch } from './batch.t
 import type { PartQueue } from './batch-publisher.ts';
 import { ownAttempts } from './retry-rules.ts';
 
-const OWN_HEADERS: ReadonlySet<string> = new Set([ID_HEADER, KEY_HEADER, ...Object.values(RETRY_HEADERS)]);
+const OWN_HEADERS: ReadonlySet<string> = new Set([
+  ID_HEADER,
+  KEY_HEADER,
+  PUBLISH_TIME,
+  ...Object.values(RETRY_HEADERS),
+]);
 /** A job with these headers would join the batch. */
 const BATCH_HEADERS: ReadonlySet<string> = new Set([BATCH_HEADER, BARRIER_HEADER, PARTS_HEADER, PARENT_QUEUE_HEADER]);
 
@@ -61,7 +66,7 @@ export interface Job {
   /**
    * Publishes each item as a job (a part), and then a final job, which runs when all parts have succeeded. `queue` needs the option
    * `batches: true`. Resolves when all are stored. A later attempt continues where this one has ended, so `items` must then be the same,
-   * in the same order. A job has at most one batch.
+   * in the same order. A job has at most one batch, and a part has none.
    */
   batch<Input>(
     queue: PartQueue<Input>,

@@ -1,4 +1,5 @@
-import type { Digest } from '../../../lib/digest.ts';
+import { type Digest, digestOf } from '../../../lib/digest.ts';
+import { isSuperseded, returnIdOf } from '../../../message/job-key.ts';
 import { type JobAlias, trackedDigestIn } from '../../../message/message-block.ts';
 import { hasJobIds } from '../../commands/queue-config.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
@@ -18,6 +19,9 @@ import { endFollowing } from '../waiting/message-groups.ts';
  * the alias, unless it has a key of its own.
  *
  * Two jobs hold one key only while a consumer has the first, and the second is its follower (`arriving/last-messages.ts`).
+ *
+ * A job with `keepsLast` that returns, as in a redrive, must not overwrite newer data. So it stays out if the last job with its key is newer.
+ * It leaves a record of its publish time among the ends, because a newer job may return after it.
  */
 
 /** Keep the aliases apart from the ends of jobs whose ids have the same text. The numbers are on disk. */
@@ -25,15 +29,23 @@ const ALIAS = { key: 0x6b65_7973, replay: 0x7265_706c } as const;
 
 const aliasDigest = (kind: keyof typeof ALIAS, [a, b, c]: Digest): Digest => [(a ^ ALIAS[kind]) >>> 0, b, c];
 
-function addAlias(state: ShardState, queue: QueueState, kind: keyof typeof ALIAS, { digest, jobId }: JobAlias): void {
-  queue
-    .tracking!.ends.add(state.tracker, aliasDigest(kind, digest), state.timeMs, queue.config.track!)
-    .describe({ how: 'replaced', attempts: 0, reason: jobId }, state.version);
+function addRecord(state: ShardState, { tracking, config }: QueueState, digest: Digest, text: string): void {
+  tracking!.ends
+    .add(state.tracker, digest, state.timeMs, config.track!)
+    .describe({ how: 'replaced', attempts: 0, reason: text }, state.version);
 }
 
-function findAlias({ timeMs }: ShardState, { tracking, config }: QueueState, kind: keyof typeof ALIAS, digest: Digest) {
-  const found = tracking!.ends.find(aliasDigest(kind, digest), timeMs, config.track!);
-  return found && { jobId: found.page.endAt(found.slot).reason!, atMs: found.page.timeAt(found.slot) };
+function findRecord({ timeMs }: ShardState, { tracking, config }: QueueState, digest: Digest) {
+  const found = tracking!.ends.find(digest, timeMs, config.track!);
+  return found && { text: found.page.endAt(found.slot).reason!, atMs: found.page.timeAt(found.slot) };
+}
+
+const addAlias = (state: ShardState, queue: QueueState, kind: keyof typeof ALIAS, { digest, jobId }: JobAlias): void =>
+  addRecord(state, queue, aliasDigest(kind, digest), jobId);
+
+function findAlias(state: ShardState, queue: QueueState, kind: keyof typeof ALIAS, digest: Digest) {
+  const found = findRecord(state, queue, aliasDigest(kind, digest));
+  return found && { jobId: found.text, atMs: found.atMs };
 }
 
 /** The key of a replay of the job with this id. `aliasDigest` undoes itself, so the alias that this key leaves is that of the replay. */
@@ -53,6 +65,8 @@ export function recordAliases(state: ShardState, queue: QueueState, position: nu
   const key = own ?? (replayOf && { digest: keyOfReplay(replayOf.digest), jobId: replayOf.jobId });
   if (replayOf !== undefined) addAlias(state, queue, 'replay', replayOf);
   if (key === undefined) return;
+  const { isMoved, publishedMs } = state.arriving;
+  if (isMoved && keepsLastJob(state, queue)) addRecord(state, queue, digestOf(returnIdOf(key.jobId)), `${publishedMs}`);
   const { messages, tracking } = queue;
   const earlier = tracking!.keys.find(key.digest);
   if (earlier !== NOT_FOUND) {
@@ -125,9 +139,19 @@ export function keyHolder(state: ShardState, queue: QueueState): string | undefi
 
 /** Whether another job holds the key of the arriving message. A backup is restored whole (`isAboveLimit`), and an edited copy may replace its original. */
 export function isKeyTaken(state: ShardState, queue: QueueState): boolean {
-  const { again } = state.arriving;
-  if (keepsLastJob(state, queue)) return false;
+  const { again, isMoved } = state.arriving;
+  if (keepsLastJob(state, queue)) return isMoved && hasNewerJob(state, queue);
   return !again?.isAboveLimit && again?.replaces?.queue !== queue.id && keyHolder(state, queue) !== undefined;
+}
+
+function hasNewerJob(state: ShardState, queue: QueueState): boolean {
+  const { key, publishedMs } = state.arriving;
+  const holder = keyHolder(state, queue);
+  const id = holder ?? findAlias(state, queue, 'key', key!.digest)?.jobId;
+  if (id === undefined) return false;
+  const returned = findRecord(state, queue, digestOf(returnIdOf(id)));
+  const last = { id, isInQueue: holder !== undefined, publishedMs: returned && Number(returned.text) };
+  return isSuperseded(key!.jobId, publishedMs, last);
 }
 
 /** The id of the last job whose key has this digest. Undefined: there is none, or a job with that id is in the queue or has ended later. */

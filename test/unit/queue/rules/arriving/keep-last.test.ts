@@ -123,6 +123,36 @@ describe.each([false, true])('keepLast (restored after each step: %s)', isRestor
     expect(run(end(Settlement.settle, 1))).toEqual(['b']);
   });
 
+  const redriven = (body: string, publishedMs: number) => last(body, { again: { deliveryCount: 0 }, publishedMs });
+
+  /** The jobs `old` and `new` have ended. */
+  function afterFailures(lastEnd: Settlement = Settlement.discard) {
+    const queue = jobQueue(isRestored);
+    queue.run(consume(1), last('old'));
+    queue.run(last('new'));
+    queue.run(end(Settlement.discard, 1));
+    queue.run(end(lastEnd, 2));
+    return queue;
+  }
+
+  it('takes back only the last of two failed jobs, however often they are redriven', () => {
+    const { run } = afterFailures();
+    expect([run(redriven('old', 1)), run(redriven('new', 2))]).toEqual([[], ['new']]);
+    expect([run(redriven('old', 1)), run(end(Settlement.settle, 3)), run(redriven('old', 1))]).toEqual([[], [], []]);
+  });
+
+  it('takes no failed job back after a newer one is done', () => {
+    expect(afterFailures(Settlement.settle).run(redriven('old', 1))).toEqual([]);
+  });
+
+  it('runs the newer job last if the queue has forgotten both', () => {
+    const { run, later } = afterFailures();
+    later(2 * DAY.ms);
+    expect([run(redriven('old', 1)), run(redriven('new', 2))]).toEqual([['old'], []]);
+    expect([run(end(Settlement.discard, 3)), run(end(Settlement.settle, 4))]).toEqual([['new'], []]);
+    expect(run(redriven('old', 1))).toEqual([]);
+  });
+
   it('lets a follower go when the queue stops tracking', () => {
     const { run } = jobQueue(isRestored);
     run(consume(1), last('a'));
