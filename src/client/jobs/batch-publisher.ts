@@ -17,15 +17,15 @@ import { PermanentError } from '../values/permanent-error.ts';
 /**
  * Publishes a batch (`message/batch.ts`) from the handler of its parent, which can die at any point.
  *
- * The parts are published in rounds, and the final job in a round of its own, after all parts are confirmed. Before each round, the parent
- * saves how far it has come. So its next attempt is in doubt about one round only, and asks the queue for the states of those jobs. If the
- * queue may have forgotten them by then, the parent fails, because it could only guess.
+ * The parts are published in rounds, two of which overlap, and the final job in a round of its own, after all parts are confirmed. Before
+ * each round, the parent saves how far it has come. So its next attempt is in doubt about two rounds only, and asks the queue for the states
+ * of those jobs. If the queue may have forgotten them by then, the parent fails, because it could only guess.
  *
  * A cancellation takes the parts that the record counts, and that are in the queue. So the parent stores the record before each round, and
  * repeats a cancellation that has come during the round.
  */
 
-/** The number of parts that are published together, and so the most that the parent has in memory. */
+/** The number of parts that are published together. The parent has at most two rounds in memory. */
 const ROUND_PARTS = 1_000;
 
 type KnownState = Pick<MessageState, 'state' | 'time' | 'trackedSince' | 'isCancelled'>;
@@ -48,8 +48,10 @@ export interface SavedBatch {
   readonly id: string;
   /** The number of parts that are confirmed. */
   readonly count: number;
-  /** The next round may have been sent, but not before this time of the cluster. Undefined: it was not sent. */
-  readonly sentMs?: number | undefined;
+  /** The number of jobs that may have been sent, the final job last. */
+  readonly sent: number;
+  /** A time of the cluster before the unconfirmed ones among them were sent. */
+  readonly sentMs: number;
   readonly isComplete?: boolean;
 }
 
@@ -72,7 +74,11 @@ export class BatchPublisher {
   readonly #parent: ParentCalls;
   readonly #parts: PartQueue;
   readonly #headers: Readonly<Record<string, Value>>;
+  /** Where this attempt has begun. */
+  readonly #resumed: SavedBatch;
   #state: SavedBatch;
+  /** Resolves when all rounds that were sent are confirmed. Rejects with the first error, when all have ended. */
+  #confirmed: Promise<void> = Promise.resolve();
   /** A time of the cluster before all publishes of this attempt. */
   #beganMs = 0;
 
@@ -80,7 +86,9 @@ export class BatchPublisher {
     const { id, saved, rootId } = parent;
     this.#parent = parent;
     this.#parts = parts;
-    this.#state = saved?.parent === id ? saved : { parent: id, id: parent.newBatchId(), count: 0 };
+    this.#resumed =
+      saved?.parent === id ? saved : { parent: id, id: parent.newBatchId(), count: 0, sent: 0, sentMs: 0 };
+    this.#state = this.#resumed;
     this.#headers = { [BATCH_HEADER]: this.#state.id, root_id: rootId, parent_id: id };
   }
 
@@ -93,23 +101,28 @@ export class BatchPublisher {
     this.#beganMs = Math.max(own.time?.getTime() ?? 0, final.trackedSince?.getTime() ?? 0);
     try {
       await this.#publishParts(items);
+      await this.#confirmed;
+      const { count } = this.#state;
+      const ofFinal = { [BARRIER_HEADER]: true, [PARTS_HEADER]: count, [PARENT_QUEUE_HEADER]: this.#parent.queue };
+      await this.#send(
+        [{ data, options: { id, name, headers: { ...this.#headers, ...ofFinal } } }],
+        count + 1,
+        'whole',
+      );
+      await this.#confirmed;
     } catch (error) {
+      await Promise.allSettled([this.#confirmed]);
       // An error of the items leaves no doubt. If this save fails, the earlier one holds.
       await this.#parent.save(this.#state).catch(() => {});
+      await this.#stopIfCancelled();
       throw error;
     }
-    const ofFinal = {
-      [BARRIER_HEADER]: true,
-      [PARTS_HEADER]: this.#state.count,
-      [PARENT_QUEUE_HEADER]: this.#parent.queue,
-    };
-    await this.#send([{ data, options: { id, name, headers: { ...this.#headers, ...ofFinal } } }], 0);
-    this.#state = { ...this.#state, isComplete: true };
-    await this.#parent.save(this.#state);
+    await this.#stopIfCancelled();
+    await this.#parent.save({ ...this.#state, isComplete: true });
   }
 
   async #publishParts(items: Iterable<unknown> | AsyncIterable<unknown>): Promise<void> {
-    const { id, count: confirmed } = this.#state;
+    const { id, count: confirmed } = this.#resumed;
     let round: Outgoing[] = [];
     let index = 0;
     for await (const data of items) {
@@ -117,31 +130,40 @@ export class BatchPublisher {
       if (index >= confirmed) round.push({ data, options: { id: partIdOf(id, index), headers: this.#headers } });
       index++;
       if (round.length < ROUND_PARTS) continue;
-      await this.#send(round);
+      await this.#send(round, index, 'partial');
       round = [];
     }
     if (index < confirmed)
       throw new PermanentError(`the batch has ${index} items, but an earlier attempt has published ${confirmed}`);
-    if (round.length > 0) await this.#send(round);
+    if (round.length > 0) await this.#send(round, index, 'partial');
   }
 
-  /** Publishes a round, in which `parts` jobs are parts. */
-  async #send(round: readonly Outgoing[], parts = round.length): Promise<void> {
-    const { count, sentMs } = this.#state;
-    const unsent = sentMs === undefined ? round : await this.#unsentOf(round, sentMs);
-    const next = { ...this.#state, sentMs: sentMs ?? this.#beganMs };
-    const record = { queue: this.#parts.queue.name, id: next.id, total: count + parts };
+  /** Sends the round that ends before the job with the index `end`. Resolves when the round before it is confirmed. */
+  async #send(round: readonly Outgoing[], end: number, kind: RecordKind): Promise<void> {
+    const { id, sent: sentBefore, sentMs: beforeMs } = this.#resumed;
+    const doubted = Math.max(0, sentBefore - (end - round.length));
+    const unsent = [...(await this.#unsentOf(round.slice(0, doubted), beforeMs)), ...round.slice(doubted)];
+    const doubt = {
+      sent: Math.max(end, sentBefore),
+      sentMs: this.#state.count < sentBefore ? beforeMs : this.#beganMs,
+    };
+    const count = kind === 'whole' ? end - 1 : end;
     await Promise.all([
-      this.#parent.save(next),
-      this.#parent.record(parts === 0 ? 'whole' : 'partial', record),
+      this.#parent.save({ ...this.#state, ...doubt }),
+      this.#parent.record(kind, { queue: this.#parts.queue.name, id, total: kind === 'whole' ? count : doubt.sent }),
       this.#stopIfCancelled(),
     ]);
-    this.#state = next;
-    const outcomes = await Promise.allSettled(unsent.map(({ data, options }) => this.#parts.publish(data, options)));
-    const failure = outcomes.find(outcome => outcome.status === 'rejected');
-    if (failure === undefined) this.#state = { ...next, count: count + parts, sentMs: undefined };
-    await this.#stopIfCancelled();
-    if (failure !== undefined) throw failure.reason;
+    this.#state = { ...this.#state, ...doubt };
+    const earlier = this.#confirmed;
+    const publishes = unsent.map(({ data, options }) => this.#parts.publish(data, options));
+    this.#confirmed = Promise.allSettled([earlier, ...publishes]).then(outcomes => {
+      const failure = outcomes.find(outcome => outcome.status === 'rejected');
+      if (failure !== undefined) throw failure.reason;
+      this.#state = { ...this.#state, count };
+    });
+    // The next round, or the end, awaits it.
+    this.#confirmed.catch(() => {});
+    await earlier;
   }
 
   async #unsentOf(round: readonly Outgoing[], sentMs: number): Promise<readonly Outgoing[]> {

@@ -1,0 +1,88 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it } from 'vitest';
+import { BatchPublisher, type ParentCalls, type SavedBatch } from '../../../src/client/jobs/batch-publisher.ts';
+
+const PARTS = 3_500;
+const ITEMS = Array.from({ length: PARTS }, (_, i) => i);
+
+/** The queues of a parent and of its parts. The latter drops no duplicate, as after its window. */
+class Queues {
+  readonly stored: unknown[] = [];
+  readonly #ids = new Set<string>();
+  #saved: SavedBatch | undefined;
+  recorded = 0;
+  unconfirmedMax = 0;
+  trackedSince = new Date(0);
+
+  /** Resolves when the attempt has ended, or has died after this number of publishes. */
+  attempt(diesAfter = Number.POSITIVE_INFINITY, items: Iterable<number> = ITEMS): Promise<void> {
+    const death = Promise.withResolvers<void>();
+    let [published, unconfirmed] = [0, 0];
+    const call = async <Value>(effect: () => Value): Promise<Value> => {
+      if (published >= diesAfter) return new Promise(() => death.resolve());
+      const value = effect();
+      await nextTurn();
+      return value;
+    };
+    const stateOf = (state: string) => ({
+      state,
+      time: new Date(1),
+      trackedSince: this.trackedSince,
+      isCancelled: false,
+    });
+    const parent: ParentCalls = {
+      id: 'parent',
+      queue: 'parents',
+      rootId: 'parent',
+      saved: this.#saved,
+      newBatchId: () => 'batch',
+      save: state => call(() => (this.#saved = state)),
+      status: () => call(() => stateOf('running')),
+      record: (_, { total }) => call(() => (this.recorded = total)),
+      cancel: () => Promise.reject(new Error('nobody has cancelled the parent')),
+    };
+    const publisher = new BatchPublisher(parent, {
+      queue: { name: 'parts', status: id => call(() => stateOf(this.#ids.has(id) ? 'done' : 'unknown')) },
+      publish: async (data, options) => {
+        this.unconfirmedMax = Math.max(this.unconfirmedMax, ++unconfirmed);
+        await call(() => {
+          published++;
+          this.#ids.add(options!.id);
+          this.stored.push(data);
+        });
+        // A confirm takes longer than the calls of the parent.
+        for (let turn = 0; turn < 3; turn++) await nextTurn();
+        unconfirmed--;
+      },
+    });
+    return Promise.race([publisher.publish(items, 'final', 'final'), death.promise]);
+  }
+}
+
+it.each([[[]], [[0]], [[1_000]], [[1_999, 0]], [[2_000, 1]], [[2_700, 500]], [[PARTS]], [[PARTS + 1]]])(
+  'publishes each job once, two rounds at a time, if attempts die after %j publishes',
+  async deaths => {
+    const queues = new Queues();
+    for (const diesAfter of deaths) {
+      await queues.attempt(diesAfter);
+      // A cancellation must find all parts.
+      expect(queues.recorded).toBeGreaterThanOrEqual(Math.min(queues.stored.length, PARTS));
+    }
+    await queues.attempt();
+    expect([queues.stored.join(), queues.recorded, queues.unconfirmedMax]).toEqual([`${ITEMS},final`, PARTS, 2_000]);
+  },
+);
+
+it('fails if the queue has forgotten parts that are in doubt, but not after an error of the items', async () => {
+  function* broken() {
+    yield* ITEMS.slice(0, 2_500);
+    throw new Error('the database is down');
+  }
+  const [crashed, failed] = [new Queues(), new Queues()];
+  await crashed.attempt(1_500);
+  await expect(failed.attempt(undefined, broken())).rejects.toThrow('is down');
+  for (const queues of [crashed, failed]) queues.trackedSince = new Date(2);
+  await expect(crashed.attempt()).rejects.toThrow('no longer knows');
+  await failed.attempt();
+  expect(failed.stored.join()).toBe(`${ITEMS},final`);
+});
