@@ -276,5 +276,8 @@ export function readResultOf(from: ByteReader): ResultOf {
 }
 
 export function readMessageGroups(from: ByteReader): MessageGroup[] {
-  return Array.from({ length: from.u8() }, () => ({ header: from.string(), number: storedGroup.read(from) }));
+  const messageGroups: MessageGroup[] = [];
+  for (let count = from.u8(); count > 0; count--)
+    messageGroups.push({ header: from.string(), number: storedGroup.read(from) });
+  return messageGroups;
 }

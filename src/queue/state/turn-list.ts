@@ -12,7 +12,9 @@ import type { SortedPositions } from './kept-messages.ts';
 import { ReadyByTurn } from './ready-by-turn.ts';
 
 /** Shared by message groups without offers. An array that can grow reserves memory: too much for hundreds of thousands of groups. */
-const NONE: readonly number[] = [];
+const NONE: number[] = [];
+/** Longer lists of offers are changed in place, because a batch has 1,000 offers, and changes two for each part. */
+const COPIED_MAX = 16;
 
 /** The position of a message that does not exist, after all others. */
 const NO_MESSAGE = Number.POSITIVE_INFINITY;
@@ -23,7 +25,7 @@ export interface MessageGroupTurn {
   /** The number of messages that consumers have, and of suspects. */
   out: number;
   /** Positions of the messages that may be delivered, ascending. They are the first ones that wait. */
-  offered: readonly number[];
+  offered: number[];
   /** The first position that was never offered; `NO_NEIGHBOUR`: all were. */
   next: number;
   /** Positions before `next` of messages that wait again. Some may have left. */
@@ -170,7 +172,10 @@ export class TurnList extends GroupedList {
     else while (returned!.size > 0 && returned!.first === position) returned!.pop();
     if (returned?.size === 0) turn.returned = undefined;
     const before = offered.findLastIndex(other => other < position) + 1;
-    turn.offered = offered.length === 0 ? [position] : offered.toSpliced(before, 0, position);
+    if (offered.length <= COPIED_MAX)
+      turn.offered = offered.length === 0 ? [position] : offered.toSpliced(before, 0, position);
+    else if (before === offered.length) offered.push(position);
+    else offered.splice(before, 0, position);
   }
 
   /** Restores the offers of each group, when all messages have their states. */
@@ -280,6 +285,10 @@ const isOut = (state: number): boolean => state === ReferenceState.checkedOut ||
 
 /** Ends the offer of the message at `position`, if there is one. */
 export function withdraw(turn: MessageGroupTurn, position: number): void {
-  const at = turn.offered.indexOf(position);
-  if (at >= 0) turn.offered = turn.offered.length === 1 ? NONE : turn.offered.toSpliced(at, 1);
+  const { offered } = turn;
+  const at = offered.indexOf(position);
+  if (at < 0) return;
+  if (offered.length <= COPIED_MAX) turn.offered = offered.length === 1 ? NONE : offered.toSpliced(at, 1);
+  else if (at === 0) offered.shift();
+  else offered.splice(at, 1);
 }

@@ -26,6 +26,17 @@ export function groupHeadersOf(configs: readonly QueueConfig[]): readonly string
   return [...headers].slice(0, PUBLISH_IDS_MAX);
 }
 
+/** The parts of a batch follow each other, and a digest takes a tenth of the time of their publish. */
+let lastGroup: { readonly name: string; readonly number: number } | undefined;
+
+function numberOfGroup(name: string | Uint8Array): number {
+  if (lastGroup?.name === name) return lastGroup.number;
+  const [low, high] = digestOf(name);
+  const number = groupNumber(low, high);
+  if (typeof name === 'string') lastGroup = { name, number };
+  return number;
+}
+
 /** The groups of a message according to these headers. Undefined if it has none. */
 export function messageGroupsOf(
   message: Pick<Routable, 'headers'>,
@@ -35,9 +46,7 @@ export function messageGroupsOf(
   for (const header of headers) {
     const field = message.headers()?.get(header);
     const name = field && contentOf(field);
-    if (name === undefined) continue;
-    const [low, high] = digestOf(name);
-    messageGroups.push({ header, number: groupNumber(low, high) });
+    if (name !== undefined) messageGroups.push({ header, number: numberOfGroup(name) });
   }
   return messageGroups.length === 0 ? undefined : messageGroups;
 }
