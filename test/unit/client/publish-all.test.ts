@@ -49,7 +49,7 @@ it.each([
     read.push(item);
     if (check) await check();
     const confirm = item === 2 ? Promise.reject(new Error('invalid')) : nextTurn();
-    onSend?.(confirm);
+    onSend(confirm);
     await confirm;
   });
   await expect(done).rejects.toThrow('invalid');
