@@ -126,7 +126,11 @@ export class Deletion extends TaskRun<TakenMessage> {
     }: { readonly doubted?: (doubts: Doubts | undefined) => void; readonly areBarriers?: true } = {},
   ): AsyncGenerator<readonly MessagePosition[]> {
     const deps = { ask: this.#deps.ask, responseTo: this.responseTo };
-    for (const [i, { queue: partition, isPart, request }] of wantedPartitions(queue, summary, this.#request).entries()) {
+    for (const [i, { queue: partition, isPart, request }] of wantedPartitions(
+      queue,
+      summary,
+      this.#request,
+    ).entries()) {
       for await (const positions of wantedPositions(
         { ...partition, isPart },
         { ...request, areBarriers },
