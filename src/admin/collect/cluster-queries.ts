@@ -24,6 +24,7 @@ export function clusterQueries(node: ClusterNode, deps: ClusterQueriesDependenci
     lists: new NodeLists(node, deps),
     delayed: (exchange, from) => delayed.page(exchange, from),
     shards: () => node.replicas.metadata.machine.shards.groups,
+    lineage: () => `${node.formation.clusterId}.${node.replicas.metadata.machine.shards.lastEpoch}`,
     homes: () => homesOf(node),
     running: runningLists(node, deps.work),
     state: (range?: SampleRange) => deps.status.collect(range),

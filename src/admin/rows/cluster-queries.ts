@@ -108,6 +108,8 @@ export interface ClusterQueries {
   /** Returns a page of the messages that an exchange delays. */
   readonly delayed: (exchange: number, from: DelayedCursor | undefined) => Promise<DelayedPage>;
   readonly shards: () => readonly GroupId[];
+  /** Changes when numbers such as log indexes may be used again: with each promotion of a standby, and each recovery (R35, R37). */
+  readonly lineage: () => string;
   /** Returns all shards, and the homes of the queues in the memory of each running node. */
   readonly homes: () => readonly QueueHome[];
   /** Returns the work of one kind on all nodes that answer. */

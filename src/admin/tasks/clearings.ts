@@ -1,5 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { boundOf, grown, parseShown } from '../../broker/operators/shown-queues.ts';
+import { boundOf, grown } from '../../broker/operators/shown-queues.ts';
 import type { JsonObject } from '../../broker/policies/json-value.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
@@ -56,7 +56,7 @@ export class Clearings {
     const found = this.#find(order);
     if (!found.ok) return found;
     const { queues, missing } = found.value;
-    const shown = given === undefined ? undefined : parseShown(given);
+    const shown = this.#removals.parse(given);
     if (shown?.ok === false) return shown;
     const unshown = shown && queues.map(queue => boundOf(shown.value, queue)).find(bound => !bound.ok);
     if (unshown) return unshown;

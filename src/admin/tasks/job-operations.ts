@@ -15,6 +15,7 @@ import { failed, succeeded } from '../../lib/result.ts';
 import { failedQueueOf } from '../../message/failed-queue.ts';
 import type { TaskEnd, TaskKey } from '../../service-definitions/task.ts';
 import type { StateReads } from '../messages/state-reads.ts';
+import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import type { RedriveOrder, Redrives } from './redrives.ts';
 import type { TaskAdministration } from './task-administration.ts';
 
@@ -32,6 +33,7 @@ export interface JobOperationRequest {
 
 export interface JobOperationDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology'>;
+  readonly queries: Pick<ClusterQueries, 'lineage'>;
   readonly states: Pick<StateReads, 'jobIdOf'>;
   readonly tasks: Pick<TaskAdministration, 'ended' | 'unfinished'>;
   readonly redrives: Pick<Redrives, 'delete' | 'holdsJobs' | 'redrive' | 'retry'>;
@@ -90,14 +92,14 @@ export class JobOperations {
     operation: string,
     start: (order: RedriveOrder) => Promise<Result<TaskKey>>,
   ): Promise<Result<number | undefined>> {
-    const { gateway, redrives } = this.#deps;
+    const { gateway, queries, redrives } = this.#deps;
     const holds = state === 'failed' ? await redrives.holdsJobs(vhost, name) : succeeded(false);
     if (!holds.ok) return holds;
     const queues = state === 'failed' ? [...(holds.value ? [name] : []), failedQueueOf(name)] : [name];
     const refused = queues.map(queue => access.queue('read', queue)).find(error => error !== undefined);
     if (refused !== undefined) return failed(refused);
     // A dry run has shown the jobs of one queue.
-    const bound = shown === undefined ? undefined : parseShown(shown);
+    const bound = shown === undefined ? undefined : parseShown(shown, queries.lineage());
     const isShown = (queue: string): boolean =>
       bound?.ok === true && String(gateway.topology.queue(vhost, queue)?.id) in bound.value.counts;
     let count = 0;

@@ -1,6 +1,13 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
-import { boundOf, NOT_SHOWN, parseShown, type QueueToClear, shownText } from '../../broker/operators/shown-queues.ts';
+import {
+  boundOf,
+  NOT_SHOWN,
+  parseShown,
+  type QueueToClear,
+  type ShownQueues,
+  shownText,
+} from '../../broker/operators/shown-queues.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { moreThanShown } from '../../broker/port/broker-error.ts';
 import { type ExchangeRecord, homeKey, locationsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
@@ -17,7 +24,7 @@ import type { ClusterQueries } from '../rows/cluster-queries.ts';
 
 export interface RemovalsDependencies extends AskingDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'version'>;
-  readonly queries: Pick<ClusterQueries, 'ask' | 'shards'>;
+  readonly queries: Pick<ClusterQueries, 'ask' | 'shards' | 'lineage'>;
   readonly count: (queues: readonly QueueId[]) => Promise<ReadonlyMap<QueueId, QueueStatistics>>;
   readonly remoteQueues: Pick<RemoteQueues, 'count'>;
   readonly leftDeadLetters: Pick<LeftDeadLetters, 'count'>;
@@ -44,6 +51,7 @@ export class Removals {
   }
 
   async ofQueues(kind: ClearingKind, queues: readonly QueueRecord[]): Promise<Result<Omit<QueuesDryRun, 'missing'>>> {
+    const lineage = this.#deps.queries.lineage();
     // The entries are read before the counts, so each message that they cover is counted.
     const entries: Record<string, number> = {};
     for (const [key, location] of new Map(queues.flatMap(locationsOf).map(location => [homeKey(location), location]))) {
@@ -59,12 +67,17 @@ export class Removals {
       running: unacked,
     }));
     const counts = Object.fromEntries(rows.map(({ messages }, i) => [queues[i]!.id, messages]));
-    return succeeded({ messages: sum(Object.values(counts)), queues: rows, shown: shownText({ entries, counts }) });
+    const shown = shownText({ entries, counts }, lineage);
+    return succeeded({ messages: sum(Object.values(counts)), queues: rows, shown });
+  }
+
+  parse(shown: string | undefined): Result<ShownQueues> | undefined {
+    return shown === undefined ? undefined : parseShown(shown, this.#deps.queries.lineage());
   }
 
   /** Returns what `purgeAsShown` and `deleteAsShown` need besides a session. */
   toClear(queue: QueueRecord, shown: string | undefined): Result<Omit<QueueToClear, 'session'>> {
-    const parsed = shown === undefined ? undefined : parseShown(shown);
+    const parsed = this.parse(shown);
     const bound = parsed?.ok ? boundOf(parsed.value, queue) : parsed;
     if (bound?.ok === false) return bound;
     const summarize = () => queryLeader(this.#deps, 'queue-mark', queue, {});

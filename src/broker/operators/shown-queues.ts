@@ -4,6 +4,8 @@
  *
  * For queues, it has the last log entry of each home, by which later messages are recognized, and the number of messages of each queue.
  * A purge or a bulk operation leaves the later messages. The deletion of a queue cannot, so it is refused if the queue has grown.
+ *
+ * After a loss of entries, other messages and queues get the same numbers. So the string holds only in the cluster's present lineage.
  */
 
 import type { QueueId } from '../../lib/ids.ts';
@@ -27,13 +29,20 @@ const pairsText = (pairs: object): string =>
     .join('.');
 
 /** The result needs no escaping in a URL. */
-export const shownText = ({ entries, counts }: ShownQueues): string => `${pairsText(entries)}~${pairsText(counts)}`;
+export const shownText = ({ entries, counts }: ShownQueues, lineage: string): string =>
+  `${pairsText(entries)}~${pairsText(counts)}~${lineage}`;
 
 export const NOT_SHOWN = invalid('shown is not from the dry run of this operation');
 
-export function parseShown(text: string): Result<ShownQueues> {
-  const lists = text.split('~').map(list => (list === '' ? [] : list.split('.')));
+export const OTHER_LINEAGE = failed(
+  moreThanShown('the dry run is from another cluster, or from before a recovery or the promotion of a standby'),
+);
+
+export function parseShown(text: string, lineage: string): Result<ShownQueues> {
+  const fields = text.split('~');
+  const lists = fields.slice(0, -1).map(list => (list === '' ? [] : list.split('.')));
   if (lists.length !== 2 || !lists.flat().every(pair => /^[sn]?\d{1,15}-\d{1,14}$/.test(pair))) return NOT_SHOWN;
+  if (fields.at(-1) !== lineage) return OTHER_LINEAGE;
   const [entries, counts] = lists.map(pairs =>
     Object.fromEntries(pairs.map(pair => pair.split('-')).map(([key, value]) => [key, Number(value)])),
   );

@@ -9,7 +9,9 @@ import { PURGED_MAX } from '../../../src/queue/commands/limits.ts';
 import type { ClearingKind } from '../../../src/service-definitions/requests/clearing-request.ts';
 import type { TaskKey } from '../../../src/service-definitions/task.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { SITE, untilFollowed } from './operator.ts';
 import { bodiesIn, endOfTask } from './task-controllers.ts';
+import { equip } from './watched-cluster.ts';
 import { Scene } from './watched-scene.ts';
 
 /** Messages arrive between a dry run and its request. */
@@ -189,4 +191,45 @@ it('a dry run does not stand for a new queue with the same name, and other strin
   expect(() => toClear(scene, shown)).toThrow('more-than-shown');
   for (const wrong of ['', '7', 'undefined', `${shown}~`, '__proto__-1~'])
     expect(() => toClear(scene, wrong)).toThrow('invalid');
+});
+
+it('a dry run outlasts a failover, but not the take-over by a standby, which uses its log indexes again', async () => {
+  const scene = await Scene.begin();
+  const { shell } = scene;
+  shell.follow(SITE);
+  await scene.queue('q', { 'x-history-max-age': text('1h') });
+  await scene.queue('copies');
+  await untilFollowed(shell);
+  shell.kill(SITE);
+  for (let i = 0; i < 20; i++) await publish(scene, `lost${i}-`, 1);
+  const order = { vhost, queue: 'q', user, search: { key: '#' } };
+  const replay = { vhost, queue: 'q', user, to: 'copies', rate: undefined, messages: {}, allStates: true };
+  const { shown } = await look(scene, 'purge-queues');
+  const replayed = await scene.done(scene.watched.management.replays.dryRun(replay, undefined));
+  const leader = shell.leaderOf(shell.homeOf('q'))!.name;
+  shell.kill(leader);
+  await shell.world.run(10_000);
+  const other = scene.watched.nodes[shell.names.findIndex(name => name !== leader)]!.management;
+  const counted = other.redrives.dryRun('delete', { ...order, shown }, undefined);
+  expect(await shell.world.answer('a dry run', counted)).toMatchObject({ ok: true, value: { shown } });
+
+  for (const name of shell.names) if (name !== leader) shell.kill(name);
+  await shell.failOver(SITE);
+  shell.start(SITE);
+  await shell.allReady();
+  const { removals, redrives, clearings, replays } = equip(shell, shell.node(SITE)).management;
+  const client = await shell.client(SITE);
+  await shell.world.until('it may publish', () => client.connection.mayPublish);
+  client.publish('q', 'new');
+  await shell.world.until('the confirm', () => client.unanswered === 0);
+  const responses = Promise.all([
+    removals.toClear(client.gateway.topology.queue(vhost, 'q')!, shown),
+    redrives.delete({ ...order, shown }),
+    clearings.start({ kind: 'purge-queues', vhost, queues: ['q'], user }, shown),
+    replays.start({ ...replay, shown: replayed.shown }),
+  ]);
+  const ends = await shell.world.answer('the responses', responses);
+  await shell.world.run(2_000);
+  expect([await client.count('q'), await client.count('copies')]).toEqual([1, 0]);
+  expect(ends).toMatchObject([MORE, MORE, MORE, MORE]);
 });
