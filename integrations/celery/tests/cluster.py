@@ -77,6 +77,16 @@ def _shut(sockets):
             one.shutdown(socket.SHUT_RDWR)
 
 
+def port_pair(stack):
+    """Two sockets with the distance of the ports of AMQP and HTTP. Each refuses connections until it has a `Proxy`."""
+    while True:
+        amqp, http = (stack.enter_context(socket.socket()) for _ in range(2))
+        http.bind(("127.0.0.1", 0))
+        with suppress(OSError):
+            amqp.bind(("127.0.0.1", http.getsockname()[1] - 10_000))
+            return amqp, http
+
+
 class Proxy:
     """Another address of a node. After `hang`, it accepts connections and bytes, and answers nothing, until `cut`.
 
@@ -85,14 +95,16 @@ class Proxy:
     It cuts all connections once, instead of passing a piece that contains `cuts_at`.
     """
 
-    def __init__(self, stack, port):
+    def __init__(self, stack, port, server=None):
         self._stack, self._port = stack, port
-        self._server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        self._server = server or stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        self._server.listen()
         self._sockets, self._passed, self.accepted_at = [], [], []
         self._hangs = threading.Event()
         self.hang = self._hangs.set
         self.refuses = False
         self.swallows = self.cuts_at = None
+        self.has_swallowed = False
         self._abandoned = set()
         self.address = f"127.0.0.1:{self._server.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
@@ -145,7 +157,9 @@ class Proxy:
                 if self.cuts_at and self.cuts_at in data:
                     self.cuts_at = None
                     self.cut()
-                elif self._is_passing(source) and not (self.swallows and self.swallows in data):
+                elif self.swallows and self.swallows in data:
+                    self.has_swallowed = True
+                elif self._is_passing(source):
                     self._passed.append(data)
                     target.sendall(data)
         with suppress(OSError):

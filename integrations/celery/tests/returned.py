@@ -6,7 +6,7 @@ import socket
 import time
 
 from celery import chord, group, signals
-from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until, worker
+from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, Proxy, administer, port_pair, until, worker
 from kombu import Queue
 from scene import Scene
 from shop import lines, note
@@ -32,6 +32,25 @@ class Returned(Scene):
                 large.get(timeout=LIMIT_SECONDS)
             with self.assertRaisesRegex(warren_celery.WarrenError, "the card has expired"):
                 failed.get(timeout=LIMIT_SECONDS)
+
+    def test_a_worker_without_an_http_port_waits_for_none_and_says_so_once(self):
+        for pool in "prefork", "gevent":
+            self.open(task_track_started=True)
+            amqp, http = port_pair(self.stack)
+            url, log = self.vhost.url("amqp", Proxy(self.stack, CLUSTER["amqp"][0], amqp).address), f"{self.file}.log"
+            # A request that is repeated would outlast the test.
+            settings = {**self.settings, "broker_url": url, "api_seconds": 3600, "send_seconds": 1}
+            self.stack.enter_context(worker(settings, 1, pool, more=["--logfile", log]))
+            results = group(self.s("add", 0, i) | self.s("add", 1) for i in range(5)).delay()
+            self.assertEqual(results.get(timeout=LIMIT_SECONDS), [1, 2, 3, 4, 5])
+            [line] = lines(log)
+            self.assertRegex(line, "WARNING.*cannot reach http://")
+            with self.assertRaisesRegex(warren_celery.ResultTooLarge, "has succeeded"):
+                self.s("text", 70_000).delay().get(timeout=LIMIT_SECONDS)
+            with self.assertRaisesRegex(warren_celery.WarrenError, "the card has expired"):
+                self.s("fail").delay().get(timeout=LIMIT_SECONDS)
+            Proxy(self.stack, CLUSTER["amqp"][0] + 10_000, http)
+            self.assertEqual(chord([self.s("add", 1, 1)] * 2, self.s("total")).delay().get(timeout=LIMIT_SECONDS), 4)
 
     def test_a_task_that_starts_during_a_warm_shutdown_is_acknowledged(self):
         self.open()
