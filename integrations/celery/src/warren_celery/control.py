@@ -1,27 +1,48 @@
-"""Lets a worker run tasks while another connection still holds the worker's queue for remote control commands.
+"""Keeps remote control from holding up a worker's tasks.
 
-That queue is exclusive, and named after the worker. The broker keeps the queue until it notices
+The worker's queue for commands is exclusive, and named after the worker. The broker keeps the queue until it notices
 that the worker's previous connection has ended. That takes two heartbeats if a load balancer or the network has dropped
 the connection. Celery would end the worker, or with gevent never listen to commands again. With this module, the worker
 keeps trying to declare the queue until the queue is free.
+
+Kombu would repeat the worker's greeting ("mingle"), or its reply to a command, until the end of an outage. Meanwhile,
+nothing would read the outcomes of the pool or enforce time limits. Here they are repeated only as often as a task, and
+then fail like the worker's connection.
 """
 
 import logging
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
-from amqp import ResourceLocked
-from celery import bootsteps
+from amqp import RecoverableConnectionError, ResourceLocked
+from celery import Celery, bootsteps
 from celery.worker.consumer import Control
-from kombu.exceptions import InconsistencyError
+from kombu.exceptions import InconsistencyError, OperationalError
+
+from . import internals
+from .settings import is_amqp
 
 logger = logging.getLogger(__name__)
 
 PAUSE_SECONDS = 2.0
 
 Call = Callable[[Any], object]
+
+
+@contextmanager
+def _limiting_retries(app: Celery, acquire: internals.Call, *args: Any) -> Iterator[Any]:
+    with acquire(*args) as producer:
+        if app.current_worker_task:
+            yield producer
+            return
+        try:
+            yield SimpleNamespace(publish=partial(producer.publish, retry_policy=app.conf.task_publish_retry_policy))
+        except OperationalError as error:
+            raise RecoverableConnectionError(str(error)) from error
 
 
 class AwaitingControl(bootsteps.StartStopStep):
@@ -35,6 +56,10 @@ class AwaitingControl(bootsteps.StartStopStep):
         self._warned_at = -1
 
     def create(self, consumer: Any) -> None:
+        if is_amqp(consumer.app.conf.broker_write_url):
+            internals.wrap(
+                consumer.app.control.mailbox, "producer_or_acquire", partial(_limiting_retries, consumer.app)
+            )
         for step in consumer.steps:
             if isinstance(step, Control) and step.is_green:
                 step.box.loop = partial(self._listen_in_greenlet, step.box.loop)
