@@ -80,7 +80,7 @@ export type JobStates = {
   readonly partial?: boolean;
 };
 
-type Results = {
+export type Results = {
   /** The results that the queue has for the requested ids. Ids without a result are left out. */
   readonly results: readonly (Payload & {
     /** The id under which the result is stored. */

@@ -87,6 +87,7 @@ const OTHER_BODIES: { [Route in keyof Answers]?: object } = {
   'POST warren/schedules/:vhost/dry-run': { value: { every: '7d', key: 'spare' } },
   'DELETE warren/delays/:vhost/:exchange': {},
   'DELETE warren/dead-letters/:vhost': {},
+  'PUT warren/results/:vhost/:queue/:id': { payload: 'x', then_read: ['first'] },
   'POST warren/leases/:vhost': { deliveries: [] },
   'POST warren/delete-queues/:vhost': { queues: ['unused'] },
   'POST warren/queues/:vhost/:queue/reject': { positions: ['99'] },

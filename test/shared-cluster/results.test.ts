@@ -41,6 +41,14 @@ it('writes a result under any id, again, finally, and deletes it', async () => {
   expect((await read('jobs/a%2Fb')).results).toEqual([]);
 });
 
+it('reads other results with a write, so that the last of several writers sees all', async () => {
+  const ids = ['part-1', 'part-2', 'part-3'];
+  const responses = await Promise.all(ids.map(id => ask('PUT', `jobs/${id}`, { payload: id, then_read: ids })));
+  const seen = responses.map(({ json }) => (json as Page).results.map(({ payload }) => payload));
+  expect(ids.filter((id, i) => seen[i]!.includes(id))).toEqual(ids);
+  expect(seen).toContainEqual(ids);
+});
+
 it('waits for a result that does not exist yet, and for its next version', async () => {
   const first = read('jobs/awaited?wait=60');
   expect((await read('jobs/awaited?wait=0.1')).results).toEqual([]);
@@ -72,6 +80,7 @@ it.each<[what: string, method: string, path: string, body: object | undefined, s
   ['a long content type', 'PUT', 'jobs/a', { payload: '', content_type: 'x'.repeat(256) }, 400, 'content_type'],
   ['invalid base64', 'PUT', 'jobs/a', { payload: '?', payload_encoding: 'base64' }, 400, 'not valid base64'],
   ['too many ids', 'POST', 'jobs', { ids: Array(1_001).fill('a') }, 400, 'at most 1000'],
+  ['too many ids with a write', 'PUT', 'jobs/a', { payload: '', then_read: Array(1_001).fill('a') }, 400, '1000'],
   ['an invalid time', 'GET', 'jobs/a?wait=long', undefined, 400, 'wait must be a number'],
 ])('refuses %s', async (_what, method, path, body, status, text) => {
   expect(await ask(method, path, body)).toMatchObject({ status, json: { reason: expect.stringContaining(text) } });
