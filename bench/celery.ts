@@ -9,7 +9,7 @@ import { startRedis } from './peers/redis-peer.ts';
 /**
  * The calls of Celery, with three nodes of Warren, and with three of RabbitMQ and one Redis. The peers get them in turns.
  *
- *   npm run bench -- celery [--peers warren,rabbitmq --habits 'delay and get,chord of 5' --seconds 4 --turns 3 --python python3]
+ *   npm run bench -- celery [--peers warren,rabbitmq --habits 'delay and get,chord of 5' --seconds 4 --warm-seconds 4 --turns 3 --python python3]
  *
  * `--python` must have Celery 5.7, and redis. The peer `before` uses the built checkout in `--before`.
  */
@@ -18,6 +18,7 @@ const { values } = parseArgs({
     peers: { type: 'string', default: 'warren,rabbitmq' },
     habits: { type: 'string', default: '' },
     seconds: { type: 'string', default: '4' },
+    'warm-seconds': { type: 'string', default: '4' },
     turns: { type: 'string', default: '3' },
     before: { type: 'string', default: '.' },
     python: { type: 'string', default: 'python3' },
@@ -54,7 +55,14 @@ const peers = await Array.fromAsync(names, async name => ({ name, own: await PEE
 for (let turn = 1; turn <= Number(values.turns); turn++) {
   for (const { name, own } of peers) {
     console.log(`\n${name}, turn ${turn}`);
-    const env = { ...process.env, HABITS: values.habits, SECS: values.seconds, PYTHONDONTWRITEBYTECODE: '1', ...own };
+    const env = {
+      ...process.env,
+      HABITS: values.habits,
+      SECS: values.seconds,
+      WARM_SECS: values['warm-seconds'],
+      PYTHONDONTWRITEBYTECODE: '1',
+      ...own,
+    };
     const program = join(import.meta.dirname, 'jobs/celery_habits.py');
     const [code] = await once(spawn(values.python, [program], { env, stdio: 'inherit' }), 'close');
     if (code !== 0) throw new Error(`celery_habits.py has ended with ${code}`);

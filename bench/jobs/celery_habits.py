@@ -36,9 +36,9 @@ def total(numbers):
     return sum(numbers)
 
 
-def timed(run, wanted):
+def timed(run, wanted, seconds):
     times = []
-    end = time.time() + float(os.environ["SECS"])
+    end = time.time() + seconds
     while time.time() < end:
         began = time.perf_counter()
         found = run()
@@ -77,7 +77,7 @@ if __name__ == "__main__":
         step.delay(0).get(60)
         for is_warm in False, True:
             for name, (run, wanted) in chosen.items():
-                line = timed(run, wanted)
+                line = timed(run, wanted, float(os.environ["SECS" if is_warm else "WARM_SECS"]))
                 if is_warm:
                     print(f"{name}: {line}", flush=True)
     finally:
