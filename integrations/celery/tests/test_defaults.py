@@ -1,19 +1,24 @@
 """What `setup(app)` alone does, in a virtual host in which nobody has declared a queue."""
 
+import json
 import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
+from amqp.exceptions import NotFound
 from celery import chord
 from celery.exceptions import ChordError
 from cluster import CLUSTER, LIMIT_SECONDS, Proxy, Vhost, administer, until
 from kombu import Queue
+from kombu.exceptions import OperationalError
 from scene import Scene
 from shop import lines, make_app
 
 import warren_celery
+from warren_celery.batches import BYTES_MAX
 from warren_celery.store import WHOLE_BYTES_MAX
 
 # The import comes before or after the application, whose settings come later still.
@@ -170,6 +175,54 @@ class Publishing(NewScene):
             channel = connection.default_channel
             self.assertNotIn("x-warren-publish", channel.basic_get("celery").headers)
             self.assertIsNone(channel.basic_get("celery"))
+
+    def bodies(self):
+        """Takes the tasks that are due, and returns their arguments."""
+        with self.app.connection() as connection:
+            messages = list(iter(lambda: connection.default_channel.basic_get("celery", no_ack=True), None))
+        return [json.loads(one.body)[0] for one in messages if one.headers["task"] == "add"]
+
+    def test_the_tasks_of_a_chord_are_sent_before_their_confirms_and_stored_once(self):
+        self.open_new()
+        node = Proxy(self.stack, CLUSTER["amqp"][0])
+        api = f"warren_celery:Results+http://127.0.0.1:{CLUSTER['amqp'][0] + 10_000}"
+        self.app = make_app(
+            {**self.settings, "broker_url": self.vhost.url("amqp", node.address), "result_backend": api}
+        )
+        members = [self.s("add", 1, i) for i in range(5)]
+        chord(members, self.s("total")).delay()
+        # The class and the method of `basic.ack`, on the channel of the batches.
+        node.swallows = b"\x00\x02\x00\x00\x00\x0d\x00\x3c\x00\x50"
+        with ThreadPoolExecutor() as threads:
+            call = threads.submit(chord(members, self.s("total")).delay)
+            try:
+                until("both polls and all tasks", lambda: self.queue("celery")["messages"] == 12)
+                self.assertFalse(call.done())
+            finally:
+                node.cut()
+            call.result(LIMIT_SECONDS)
+        self.assertEqual(self.bodies(), [[1, i] for i in range(5)] * 2)
+
+    def test_a_chord_raises_if_a_task_is_not_stored_and_keeps_the_order_of_its_tasks(self):
+        self.open_new()
+        self.vhost.declare("full", {"x-max-length": 0, "x-overflow": "reject-publish"})
+        for options, error in (
+            ({"queue": Queue("missing", no_declare=True)}, warren_celery.Unroutable),
+            ({"queue": Queue("full", no_declare=True)}, OperationalError),
+            ({"exchange": "celery.missing", "routing_key": "celery"}, NotFound),
+        ):
+            with self.subTest(error=error), self.assertRaises(error):
+                chord([self.s("add", 1, 1), self.s("add", 1, 2).set(**options)], self.s("total")).delay()
+            self.assertEqual(self.bodies(), [[1, 1]])
+        large = "x" * BYTES_MAX
+        members = [
+            self.s("add", 1, 1),
+            self.s("add", 1, 2) | self.s("add", 1),
+            self.s("add", large, ""),
+            self.s("add", 1, 3),
+        ]
+        chord(members, self.s("total")).delay()
+        self.assertEqual(self.bodies(), [[1, 1], [1, 2], [large, ""], [1, 3]])
 
 
 class Workflows(NewScene):

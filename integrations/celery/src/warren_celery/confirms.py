@@ -7,8 +7,8 @@ of each id, so it stores a publish once, however often Celery repeats it after a
 import itertools
 import os
 import secrets
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from functools import lru_cache
 from typing import Any
@@ -27,6 +27,8 @@ NUMBERS_MAX = 1000
 
 # The message id of the task that is being published, its sequence, and whether it must not expire in its queue.
 _current: ContextVar[tuple[str, list[int], bool] | None] = ContextVar("publish", default=None)
+# Holds the tasks of a chord back, to send them together: see `batches.py`.
+current_batch: ContextVar[Any] = ContextVar("batch", default=None)
 
 
 class Unroutable(KombuError):
@@ -49,19 +51,30 @@ def lasting_sequence() -> list[int]:
 
 
 @contextmanager
-def publishing(message_id: str, outlives_expiry: bool) -> Iterator[None]:
-    """Within this block, all publishes with this message id are the same one."""
-    # Each id has one publish at a time, so a publish that hangs is never too old for the shard.
+def sequences() -> Iterator[Callable[[], list[int]]]:
+    """Makes sequences that can be repeated until the end of the block."""
+    # Each id has one block at a time, so a publish that hangs is never too old for the shard.
     idle, _ = _sequences_of(os.getpid())
     publisher, last = _FIRST + secrets.randbits(47), _FIRST
     with suppress(IndexError):
         publisher, last = idle.pop()
-    token = _current.set((message_id, [publisher, last + 1, last], outlives_expiry))
+    numbers = itertools.count(last + 1)
     try:
-        yield
+        yield lambda: [publisher, next(numbers), last]
     finally:
-        _current.reset(token)
-        idle.append((publisher, last + 1))
+        idle.append((publisher, next(numbers) - 1))
+
+
+@contextmanager
+def publishing(message_id: str, outlives_expiry: bool) -> Iterator[None]:
+    """Within this block, all publishes with this message id are the same one."""
+    batch = current_batch.get()
+    with nullcontext(batch.next_sequence) if batch else sequences() as next_sequence:
+        token = _current.set((message_id, next_sequence(), outlives_expiry))
+        try:
+            yield
+        finally:
+            _current.reset(token)
 
 
 def _publish_once(publish: internals.Call, channel: Any, message: Any, **options: Any) -> Any:
@@ -72,11 +85,14 @@ def _publish_once(publish: internals.Call, channel: Any, message: Any, **options
     properties["application_headers"] = {SEQUENCE: sequence, **message.headers}
     if outlives_expiry:
         properties.pop("expiration", None)
+    options["mandatory"] = True
+    if (batch := current_batch.get()) and batch.takes(channel, message, options):
+        return None
     # The broker returns a message before it confirms it. An error at that moment would leave the confirm unread.
     returns, handlers = [], channel.events["basic_return"]
     handlers.add(note := lambda *returned: returns.append(returned))
     try:
-        confirmed = publish(channel, message, **{**options, "mandatory": True})
+        confirmed = publish(channel, message, **options)
     finally:
         handlers.discard(note)
     if returns:

@@ -1,4 +1,7 @@
-"""Groups read the results of their members together. Celery asks for each member, which would be a request each."""
+"""Groups read the results of their members together. Celery asks for each member, which would be a request each.
+
+`get` does not read the parents of a result before it waits. The wait checks them each second, and after a failure.
+"""
 
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
@@ -7,7 +10,7 @@ from typing import Any
 
 from celery import Celery, states
 
-from .internals import Call, cached_meta, report_failed_members
+from .internals import Backend, Call, cached_meta, report_failed_members, wrap_parent_check
 
 # The methods of a group that ask each member for its state.
 METHODS = ("ready", "waiting", "successful", "failed", "completed_count", "maybe_throw")
@@ -37,13 +40,21 @@ current_members: ContextVar[Members | None] = ContextVar("current_members", defa
 
 
 def read_together(app: Celery) -> None:
-    """Changes the classes `GroupResult` and `ResultSet` of this application, which no other one shares."""
+    """Changes the classes of this application's results, which no other one shares."""
+    if "has_warren" not in vars(app.AsyncResult):
+        app.AsyncResult.has_warren = True
+        wrap_parent_check(app.AsyncResult, _check_parents)
     for kind in app.GroupResult, app.ResultSet:
         if "has_warren" not in vars(kind):
             kind.has_warren = True
             report_failed_members(kind, _failed_members)
             for name in METHODS:
                 setattr(kind, name, _with_members(getattr(kind, name)))
+
+
+def _check_parents(check: Call, result: Any) -> None:
+    if "warren_is_awaited" in vars(result) or cached_meta(result) or not isinstance(result.backend, Backend):
+        check(result)
 
 
 def tasks_of(group: Any) -> Iterator[Any]:

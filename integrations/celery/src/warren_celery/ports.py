@@ -1,4 +1,4 @@
-"""A worker needs no HTTP port to run tasks, so it must tell a port that is missing from an outage.
+"""A worker needs no HTTP port to run tasks, so it must distinguish a missing port from an outage.
 
 The port is missing if the process has never had a response, and no node sends one although the broker accepts
 connections. Requests then fail without a retry, and without a line in the log for each task. Any response ends that.

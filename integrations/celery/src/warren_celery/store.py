@@ -7,6 +7,7 @@ the list of these keys, which is written last.
 import json
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
+from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any, NamedTuple
 
@@ -28,6 +29,14 @@ class Stored(NamedTuple):
     version: int
 
 
+@dataclass
+class ReadAhead:
+    """Keys that a write reads after it. `page` stays None if the node has not done that."""
+
+    keys: list[str]
+    page: Any = None
+
+
 class Store:
     """Raises `NoResults` if the queue is missing or has no `x-track`."""
 
@@ -35,7 +44,9 @@ class Store:
         self._api = api
         self._queue = queue
 
-    def write(self, key: str, payload: bytes, content_type: str, is_final: bool = False) -> bool:
+    def write(
+        self, key: str, payload: bytes, content_type: str, is_final: bool = False, ahead: ReadAhead | None = None
+    ) -> bool:
         """Has no effect, and returns false, if the key has a final result."""
         if len(payload) > WHOLE_BYTES_MAX:
             starts, digest = range(0, len(payload), PIECE_BYTES), sha256(payload).hexdigest()[:16]
@@ -49,19 +60,23 @@ class Store:
             "content_type": content_type,
             "final": is_final,
         }
-        return self._ask("PUT", self._path(key), body) is None
+        response = self._ask("PUT", self._path(key), body | ({"then_read": ahead.keys} if ahead else {}))
+        is_stored = response is None or "results" in response
+        if ahead and is_stored:
+            ahead.page = response
+        return is_stored
 
     def delete(self, key: str) -> None:
         pieces = [piece for one in self._ask("GET", self._path(key))["results"] for piece in _pieces_of(one)]
         for one in key, *pieces:
             self._ask("DELETE", self._path(one))
 
-    def read(self, keys: Sequence[str], needs_all: bool = False) -> dict[str, Stored]:
+    def read(self, keys: Sequence[str], needs_all: bool = False, first_page: Any = None) -> dict[str, Stored]:
         """Returns the results that exist. With `needs_all`, reads no further page once a result is missing."""
         found: dict[str, Stored] = {}
         at = 0
         while at < len(keys) and not (needs_all and len(found) < at):
-            response = self._ask("POST", self._path(), {"ids": keys[at : at + IDS_MAX]})
+            response = (not at and first_page) or self._ask("POST", self._path(), {"ids": keys[at : at + IDS_MAX]})
             found.update(self._results(response))
             at += response["read"]
         return found
