@@ -496,6 +496,28 @@ describe('the code base', () => {
     expect(rules.filter(({ text }) => translation.test(text)).map(({ path }) => path)).toEqual([]);
   });
 
+  // Any run would notice a mutant that throws a ReferenceError.
+  it('has each name that a mutant uses', () => {
+    const keywords = 'true false null if else return const let for of new try catch as break continue'.split(' ');
+    const unknown = MUTANTS.flatMap(mutant => {
+      const patches = [mutant, ...(mutant.also ?? [])];
+      const added = patches.map(({ replace }) => replace).join('\n');
+      return patches.flatMap(({ file, replace }) => {
+        const known = new Set(withoutComments(readFileSync(join(root, file), 'utf8')).match(/\w+/g));
+        const isDeclared = (name: string): boolean =>
+          new RegExp(`(const|let|import) [^=;]*\\b${name}\\b|\\b${name}([\\w, ]*\\)? =>|\\??:)`).test(added);
+        return (
+          withoutComments(replace)
+            .replace(/'[^']*'/g, '')
+            .match(/(?<![.#\w])[a-z_]\w*/gi) ?? []
+        )
+          .filter(name => !known.has(name) && !keywords.includes(name) && !(name in globalThis) && !isDeclared(name))
+          .map(name => `${mutant.name}: ${name}`);
+      });
+    });
+    expect(unknown).toEqual([]);
+  });
+
   it('has each text that a mutant replaces exactly once', () => {
     const patches = MUTANTS.flatMap(mutant => [mutant, ...(mutant.also ?? [])]);
     const wrong = patches.filter(({ file, find }) => readFileSync(join(root, file), 'utf8').split(find).length !== 2);

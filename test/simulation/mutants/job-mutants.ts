@@ -58,7 +58,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     breaks: 'an acknowledgement after a reason counts as a success',
     file: 'src/queue/rules/settling/fate.ts',
     find: 'failure === undefined ? how : Settlement.failed',
-    replace: 'asked',
+    replace: 'how',
     runsMax,
   },
 ];
