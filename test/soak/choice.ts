@@ -38,7 +38,7 @@ export function choose(rows: readonly Row[], ledger: Ledger, checkout: Checkout,
       const standing = (form: Form): Standing =>
         standingOf(lineOf(ledger, row.name, form), checkout, 'its paths', files => checkout.distance(row, files));
       const ofCore = standingOf(lineOf(ledger, row.name, 'full'), checkout, 'the core', files =>
-        wordsOf(CORE).some(path => filesIn(path, files).length > 0) ? 0 : undefined,
+        wordsOf(CORE).some(path => filesIn(`${path}/*.ts`, files).length > 0) ? 0 : undefined,
       );
       const needsFull = wanted === undefined && row.release === 'full' && ofCore.urgency !== 'passed';
       const forms = new Set<Form>(wanted === undefined ? [...failed, needsFull ? 'full' : 'short'] : [wanted]);

@@ -116,6 +116,7 @@ it('a short pass neither replaces nor renews the full one that a release needs',
 it('after a repair outside the core, a release needs only the short forms that it concerns', () => {
   ran('wide', 4, { form: 'full' });
   write('src/log.ts', 'changed');
+  write('src/raft/README.md', 'changed');
   commit();
   expect(dueForRelease()).toEqual(['wide short']);
   ran('wide', 5);
