@@ -74,7 +74,10 @@ export function hasNoEffect(line: ConfLine): boolean {
   if (FOLLOWED.get(key)?.includes(line.value) === true) return false;
   if (HARMLESS.some(section => isIn(key, section)) || SERVER_OPTIONS.has(line.words.at(-1)!)) return true;
   const protection = PROTECTING.find(section => isIn(key, section));
-  if (protection !== undefined) refuse(line, LACKING.get(protection));
+  if (protection !== undefined) {
+    const lack = LACKING.get(protection);
+    refuse(line, lack && `${lack}; protect the cluster in another way, and then remove the line`);
+  }
   const [first] = line.words;
   const meant = PROTECTING.map(section => section.split('.')[0]!).find(
     name => distanceOfOne(name, first!) && name !== first,

@@ -215,6 +215,7 @@ it.each([600, 0])('heartbeat = %i is the interval that clients are offered', sec
 
 it.each([
   ['trust_store.directory = /certificates', 'accepts all certificates of its authority'],
+  ['trust_store.refresh_interval = 30', 'in another way, and then remove the line'],
   ['trust_stor.directory = /certificates', 'did you mean trust_store?'],
   ['mqtt.ssl_cert_client_id_from = subject_alternative_name', "does not compare a client's id"],
   [
