@@ -214,10 +214,21 @@ const WAYS: Readonly<Record<string, Way>> = {
       await amqp(async channel => {
         await channel.assertExchange(`${delay}.x`, 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } });
         await channel.bindQueue(delay, `${delay}.x`, '');
-      });
+      }, 'guest');
       return `${delay}.x`;
     },
     send: (queue, exchange) => publish(exchange, queue, { headers: { 'x-delay': 1 } }),
+  },
+  'a binding to an older queue, for a message that waits for its route': {
+    before: queue => delayQueue('guest', queue),
+    send: (_, delay) =>
+      amqp(async channel => {
+        await channel.assertExchange(`${delay}.late`, 'fanout');
+        await channel.assertQueue(`${delay}.first`, { messageTtl: 0, deadLetterExchange: `${delay}.late` });
+        channel.sendToQueue(`${delay}.first`, BODY);
+        await channel.waitForConfirms();
+        await channel.bindQueue(delay, `${delay}.late`, '');
+      }),
   },
   'a policy': { send: queue => policy('policies', deadLettersTo(queue)) },
   'an additive policy as a parameter': {
