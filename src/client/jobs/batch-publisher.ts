@@ -23,17 +23,22 @@ import { PermanentError } from '../values/permanent-error.ts';
  *
  * A cancellation takes the parts that the record counts, and that are in the queue. So the parent stores the record before each round, and
  * repeats a cancellation that has come during the round.
+ *
+ * A promoted standby may lack confirmed parts. So the final job must not wait in the client for the next node: it is sent only just after a
+ * save, which no attempt from before the promotion can make.
  */
 
 /** The number of parts that are published together. The parent has at most two rounds in memory. */
 const ROUND_PARTS = 1_000;
+/** The first wait for the confirm of the final job, which is shorter than a promotion. Each further one is twice as long, for busy clients. */
+const FINAL_WAIT_MS = 1_000;
 
 type KnownState = Pick<MessageState, 'state' | 'time' | 'trackedSince' | 'isCancelled'>;
 
 /** The calls of a job queue that a batch needs. */
 export interface PartQueue<Input = unknown> {
   readonly queue: { readonly name: string; status(id: string): Promise<KnownState> };
-  publish(data: Input, options?: Outgoing['options']): Promise<unknown>;
+  publish(data: Input, options?: Outgoing['options'] & { readonly signal?: AbortSignal }): Promise<unknown>;
 }
 
 interface Outgoing {
@@ -155,7 +160,9 @@ export class BatchPublisher {
     ]);
     this.#state = { ...this.#state, ...doubt };
     const earlier = this.#confirmed;
-    const publishes = unsent.map(({ data, options }) => this.#parts.publish(data, options));
+    const publishes = unsent.map(job =>
+      kind === 'whole' ? this.#publishFinal(job) : this.#parts.publish(job.data, job.options),
+    );
     this.#confirmed = Promise.allSettled([earlier, ...publishes]).then(outcomes => {
       const failure = outcomes.find(outcome => outcome.status === 'rejected');
       if (failure !== undefined) throw failure.reason;
@@ -164,6 +171,18 @@ export class BatchPublisher {
     // The next round, or the end, awaits it.
     this.#confirmed.catch(() => {});
     await earlier;
+  }
+
+  async #publishFinal(job: Outgoing, waitMs = FINAL_WAIT_MS): Promise<void> {
+    const signal = AbortSignal.timeout(waitMs);
+    try {
+      await this.#parts.publish(job.data, { ...job.options, signal });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      if ((await this.#parts.queue.status(job.options.id)).state !== 'unknown') return;
+      await this.#parent.save(this.#state);
+      await this.#publishFinal(job, 2 * waitMs);
+    }
   }
 
   async #unsentOf(round: readonly Outgoing[], sentMs: number): Promise<readonly Outgoing[]> {

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { BatchPublisher, type ParentCalls, type SavedBatch } from '../../../src/client/jobs/batch-publisher.ts';
@@ -13,11 +14,18 @@ class Queues {
   recorded = 0;
   unconfirmedMax = 0;
   trackedSince = new Date(0);
+  /** What happens while the first publish of the final job waits for a node. */
+  outage: 'lost' | 'stored' | 'promotion' | undefined;
+
+  #store(data: unknown, id: string): void {
+    this.#ids.add(id);
+    this.stored.push(data);
+  }
 
   /** Resolves when the attempt has ended, or has died after this number of publishes. */
   attempt(diesAfter = Number.POSITIVE_INFINITY, items: Iterable<number> = ITEMS): Promise<void> {
     const death = Promise.withResolvers<void>();
-    let [published, unconfirmed] = [0, 0];
+    let [published, unconfirmed, hasJob] = [0, 0, true];
     const call = async <Value>(effect: () => Value): Promise<Value> => {
       if (published >= diesAfter) return new Promise(() => death.resolve());
       const value = effect();
@@ -36,7 +44,7 @@ class Queues {
       rootId: 'parent',
       saved: this.#saved,
       newBatchId: () => 'batch',
-      save: state => call(() => (this.#saved = state)),
+      save: state => (hasJob ? call(() => (this.#saved = state)) : Promise.reject(new Error('the job is lost'))),
       status: () => call(() => stateOf('running')),
       record: (_, { total }) => call(() => (this.recorded = total)),
       cancel: () => Promise.reject(new Error('nobody has cancelled the parent')),
@@ -44,11 +52,20 @@ class Queues {
     const publisher = new BatchPublisher(parent, {
       queue: { name: 'parts', status: id => call(() => stateOf(this.#ids.has(id) ? 'done' : 'unknown')) },
       publish: async (data, options) => {
+        const outage = data === 'final' && this.outage;
+        if (outage) {
+          this.outage = undefined;
+          hasJob = outage !== 'promotion';
+          // Without a signal, the client sends the job to the next node that it finds.
+          if (outage === 'stored' || options!.signal === undefined) this.#store(data, options!.id);
+          if (options!.signal === undefined) return;
+          await once(options!.signal, 'abort');
+          throw new Error('unconfirmed');
+        }
         this.unconfirmedMax = Math.max(this.unconfirmedMax, ++unconfirmed);
         await call(() => {
           published++;
-          this.#ids.add(options!.id);
-          this.stored.push(data);
+          this.#store(data, options!.id);
         });
         // A confirm takes longer than the calls of the parent.
         for (let turn = 0; turn < 3; turn++) await nextTurn();
@@ -86,3 +103,19 @@ it('fails if the queue has forgotten parts that are in doubt, but not after an e
   await failed.attempt();
   expect(failed.stored.join()).toBe(`${ITEMS},final`);
 });
+
+it.concurrent.for([
+  ['lost', 'done', [1, 'final']],
+  ['stored', 'done', [1, 'final']],
+  ['promotion', 'the job is lost', [1]],
+] as const)(
+  'sends the final job once after an outage, but not to a promoted standby, which may lack the parts: %s',
+  async ([outage, end, stored], { expect }) => {
+    const queues = Object.assign(new Queues(), { outage });
+    const ended = await queues.attempt(undefined, [1]).then(
+      () => 'done',
+      ({ message }) => message,
+    );
+    expect([ended, queues.stored]).toEqual([end, stored]);
+  },
+);
