@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { consumerId } from '../../src/lib/ids.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
+import { BATCH_HEADER } from '../../src/message/batch.ts';
 import { type Command, writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../src/queue/commands/commands.ts';
@@ -40,6 +41,8 @@ class Changing {
   readonly driver: ShardDriver;
   readonly #random: SeededRandom;
   readonly #shares;
+  /** In a queue with batches, barriers move behind later messages. */
+  readonly #header: string;
   /** A replica that restarts often, from the pages that the first one has written as changes. */
   #other: ShardMachine | undefined;
   readonly #store = new PageStore();
@@ -52,6 +55,7 @@ class Changing {
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
+    this.#header = seed % 2 === 0 ? 'account' : BATCH_HEADER;
     this.#shares = { ...STEP_SHARES, regroups: this.#pick(1, 3, 8), drops: this.#pick(1, 10_000) };
     this.driver = new ShardDriver(this.#shares);
     this.#change();
@@ -91,14 +95,14 @@ class Changing {
       retries: this.#pick(undefined, { minMs: 20 }),
       length: this.#pick(undefined, undefined, { maxMessages: 12, overflow: 'drop-head' as const }),
     };
-    this.#run(declare(QUEUE, { groupHeader: 'account', revision: ++this.#revision, ...this.#config }));
+    this.#run(declare(QUEUE, { groupHeader: this.#header, revision: ++this.#revision, ...this.#config }));
   }
 
   #publish(): Write {
     const number = this.#random.integer(0, 4);
     this.#sent++;
     const fields = {
-      messageGroups: number === 0 ? undefined : [{ header: 'account', number }],
+      messageGroups: number === 0 ? undefined : [{ header: this.#header, number }],
       isBarrier: this.#random.next() < 0.1,
       ttlMs: this.#pick(undefined, undefined, undefined, 0, 30, 500),
       needs: this.#pick(undefined, undefined, { release: '2.0', queue: 0 }),

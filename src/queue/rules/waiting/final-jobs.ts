@@ -27,7 +27,8 @@ export function keepFinalJobLast(state: ShardState, queue: QueueState, arrived: 
   const position = grouped.previousOf(arrived);
   const chunk = grouped.chunkOfHeld(position);
   const [storage, slot] = [chunk.storage!, chunk.slotOf(position)];
-  if (!storage.barriers?.[slot] || storage.counts[slot]! > 0) return;
+  // Only the first message of a group can have run. An operator may have taken and returned any other.
+  if (!storage.barriers?.[slot] || (storage.counts[slot]! > 0 && grouped.isHead(chunk, slot))) return;
   if (storage.states[slot] === ReferenceState.checkedOut || storage.states[slot] === ReferenceState.delayed) return;
   setReadyTime(state, queue, position, NEVER);
   // An expired one stays ready, and leaves the queue.

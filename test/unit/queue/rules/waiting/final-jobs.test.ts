@@ -11,6 +11,7 @@ import {
   ALICE,
   consume,
   declare,
+  get,
   message,
   QUEUE,
   ShardDriver,
@@ -77,6 +78,14 @@ describe.each<[Partial<QueueConfig>, boolean]>(
     run(FINAL);
     run(part('redriven'));
     expect([run(consume(1)), run(done(1))]).toEqual([['redriven'], ['final']]);
+  });
+
+  it('waits for a retry after an operator has taken and returned it', () => {
+    const { run } = batches();
+    run(part('a'), FINAL, consume(1));
+    run(get(2, QUEUE, false, 1));
+    run(settle(Settlement.spared, 2, 1, 1));
+    expect([run(part('a#retry-1'), done(1)), run(done(2))]).toEqual([['a#retry-1'], ['final']]);
   });
 
   it('stays first once a worker has it', () => {
