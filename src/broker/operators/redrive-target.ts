@@ -1,3 +1,5 @@
+import { queueId } from '../../lib/ids.ts';
+import { BATCH_HEADER } from '../../message/batch.ts';
 import { textsOf } from '../../message/field-table.ts';
 import { type FirstLife, firstLifeOf } from '../../message/first-life.ts';
 import type { BasicProperties } from '../../message/properties.ts';
@@ -26,6 +28,10 @@ export function redriveTarget(
   properties: BasicProperties,
   { exchange, routingKey }: { readonly exchange: string; readonly routingKey: string },
 ): { readonly target: QueueRecord; readonly life: FirstLife | undefined } | string {
+  const source = properties.headers?.has(BATCH_HEADER) ? gateway.topology.queueById(queueId(from)) : undefined;
+  // The final job would run here as soon as its parts have left, and elsewhere without their results.
+  if (source !== undefined && gateway.settings.of(source).groupHeader === BATCH_HEADER)
+    return 'the jobs of a batch cannot leave their queue; redrive, cancel or delete them';
   const life = firstLifeOf(properties, exchange, routingKey, queue => isPermanent(gateway, vhost, queue));
   const name = to ?? life?.queue;
   if (name === undefined) return 'their earlier queue is unknown; name a target queue';

@@ -4,6 +4,7 @@ import { brokerErrorText } from '../../../src/broker/port/broker-error.ts';
 import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import { BARRIER_HEADER, BATCH_HEADER } from '../../../src/message/batch.ts';
 import { WANTED_MAX } from '../../../src/service-definitions/requests/redrive-request.ts';
+import { IN_FLIGHT_MAX } from '../../../src/services/redrive/queue-source.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { ShellCluster } from './shell-cluster.ts';
 import { WatchedCluster } from './watched-cluster.ts';
@@ -57,4 +58,26 @@ it.each([
   const end = await scene.client.answer('the deletion', tasks.ended(task, 60_000));
   expect([failures, worker.received.length]).toEqual([WANTED_MAX + 1, WANTED_MAX + 1]);
   expect(end).toMatchObject({ state: 'done', done: WANTED_MAX + 3 - left });
+});
+
+it('moves no job of a batch, because its final job would run without the parts that have left', async () => {
+  const scene = await Scene.begin();
+  await scene.queue('sink');
+  await scene.queue('parts', { 'x-group-header': text(BATCH_HEADER), 'x-delayed-retry-min': int(86_400_000) });
+  await scene.publish('parts', 1, { [BATCH_HEADER]: text('may') });
+  await scene.publish('parts', IN_FLIGHT_MAX);
+  await scene.publish('parts', 1, { [BATCH_HEADER]: text('may'), [BARRIER_HEADER]: text('true') });
+  const worker = await scene.worker('parts', 'return', 1_000);
+  await scene.shell.world.run(2_000);
+  const failures = worker.received.length;
+  const { redrives, tasks } = scene.watched.management;
+  const task = await scene.done(redrives.move({ vhost: '/', queue: 'parts', user: 'guest', to: 'sink' }));
+  const end = await scene.client.answer('the move', tasks.ended(task, 60_000));
+  await scene.shell.world.run(2_000);
+  expect([failures, worker.received.length]).toEqual([IN_FLIGHT_MAX + 1, IN_FLIGHT_MAX + 1]);
+  expect(end).toMatchObject({
+    state: 'done',
+    done: IN_FLIGHT_MAX,
+    remarks: [expect.stringMatching(/^2 stay: .* batch/)],
+  });
 });
