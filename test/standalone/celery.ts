@@ -20,7 +20,8 @@ import { DevCluster } from '../harness/nodes/warren-cluster.ts';
  *
  * `--python`: the versions; the first also runs the tests that need the cluster for themselves. `--tasks`: the size of the chord during which a
  * worker and a node are killed. `--slow` adds the tests that wait for time limits and expiry, and those with Redis and with the previous
- * release. `--install` fetches Debian's Redis for them. `TEST`: only these tests, as `unittest` names them.
+ * release. `--install` fetches Debian's Redis for them. `TEST`: only these tests, as `unittest` names them. Rows of the soak name `workers`,
+ * `connections` and `leased` in this way.
  */
 const { values, positionals: chosen } = parseArgs({
   options: {
@@ -112,7 +113,7 @@ await runAcceptance('The package for Celery', async () => {
     });
   const programs = [
     ...(chosen.length > 0 ? chosen.map(one => [one]) : [[], ['without_broker']]),
-    ...(values.slow ? [['returned'], ['redriven'], ['plans'], ['workers'], ['connections']] : []),
+    ...(values.slow ? [['returned'], ['redriven'], ['plans']] : []),
   ];
   const installAndTest = async (name: string, python: string, source: string): Promise<Criterion[]> => {
     const criteria = [await install(name, python, source)];
