@@ -58,7 +58,7 @@ export const SIMULATED: readonly Row[] = [
     shows:
       'customers, workers, bad jobs, outages, deploys, failovers and moves on the queue that the manual recommends: good jobs are done, and bad ones are dead-lettered',
     paths: GUARANTEE,
-    short: [program('simulate-jobs --seed $SEED --runs 4')],
+    short: [program('simulate-jobs --seed $SEED --runs 10')],
     full: [program('simulate-jobs --seed $SEED --runs 200')],
   },
   {
