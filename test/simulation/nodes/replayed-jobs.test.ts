@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import type { KeptOrder } from '../../../src/admin/messages/kept-messages.ts';
+import { ADMINISTRATOR } from '../../../src/admin/parameters/agreed-work.ts';
 import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { ID_HEADER } from '../../../src/message/job-key.ts';
@@ -14,7 +15,7 @@ import { Scene } from './watched-scene.ts';
 async function jobQueue(settings: Record<string, FieldValue> = {}) {
   const scene = await Scene.begin();
   const { client, shell } = scene;
-  const { replays, redrives } = scene.watched.management;
+  const { replays, redrives, shovels } = scene.watched.management;
   await scene.queue('failed');
   await scene.queue('jobs', {
     'x-history-max-age': text('7D'),
@@ -52,6 +53,13 @@ async function jobQueue(settings: Record<string, FieldValue> = {}) {
     replay: async (messages: KeptOrder = {}) =>
       finish(await scene.done(replays.start({ ...order, queue: 'jobs', to: undefined, messages }))),
     redrive: async () => finish(await scene.done(redrives.redrive({ ...order, queue: 'failed' }))),
+    /** As RabbitMQ's web UI moves messages. */
+    async shovel(): Promise<void> {
+      const source = { 'src-uri': 'amqp://', 'src-queue': 'failed', 'src-delete-after': 'queue-length' };
+      const value = { ...source, 'dest-uri': 'amqp://', 'dest-queue': 'jobs' };
+      await scene.done(shovels.set({ vhost, name: 'move' }, value, ADMINISTRATOR));
+      await shell.world.run(5_000);
+    },
   };
 }
 
@@ -118,10 +126,45 @@ it('skips the first message of a redriven job while its replay waits', async () 
   expect(await jobs.waiting()).toBe(1);
 });
 
-it.each([
+const CELERY_TASK = { task: text('pay'), id: text('pay') };
+const JOB_KINDS = [
   ['a job', {}],
-  ['a Celery task', { task: text('pay'), id: text('pay') }],
-])('does not redrive %s whose replay waits or is done', async (_, headers) => {
+  ['a Celery task', CELERY_TASK],
+] as const;
+
+it.each(JOB_KINDS)('loses no dead letter of %s that a shovel moves during its replay', async (_, headers) => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay', headers);
+  await jobs.work('discard');
+  await jobs.replay();
+  await jobs.shovel();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([2, 0]);
+});
+
+it.each(JOB_KINDS)('replays %s again whose replay is done', async (_, headers) => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay', headers);
+  for (let round = 0; round < 2; round++) {
+    await jobs.work('settle');
+    await jobs.replay();
+    expect(await jobs.waiting()).toBe(1);
+  }
+});
+
+it('runs a Celery task once although it and its replay have both left a dead letter', async () => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay', CELERY_TASK);
+  await jobs.work('discard');
+  await jobs.replay();
+  await jobs.work('discard');
+  await jobs.redrive();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([1, 1]);
+  await jobs.work('settle');
+  await jobs.redrive();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([0, 1]);
+});
+
+it.each(JOB_KINDS)('does not redrive %s whose replay waits or is done', async (_, headers) => {
   const jobs = await jobQueue();
   await jobs.publish('pay', headers);
   await jobs.work('discard');

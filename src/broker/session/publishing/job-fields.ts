@@ -73,11 +73,15 @@ export function movedJobFieldsOf(
   checksKey: boolean,
 ): JobFields {
   const fields = idsAndStage(message, plan, stage);
-  if (fields.ids === undefined || !mayHaveHeader(message.properties, ENCODED_KEY)) return fields;
+  if (fields.ids === undefined) return fields;
   const key = ownKeyOf(message);
   const isShared = isKeyTheId(message);
   if (checksKey) return { ...fields, key, isKeyed: key !== undefined || isShared };
-  return { ...fields, key, origin: { sharesId: isShared } };
+  return {
+    ...fields,
+    key,
+    origin: { sharesId: isShared, isShovelled: message.hasOwnIds && message.origin?.isShovelled === true },
+  };
 }
 
 /** The key of a job that has got its own id earlier. */

@@ -1,6 +1,7 @@
 import { digestOf } from '../../../lib/digest.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { trackedDigestIn } from '../../../message/message-block.ts';
+import { RETRIES_COUNTED_MAX } from '../../commands/limits.ts';
 import { REPLAYED } from '../../pages/end-page.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -11,14 +12,15 @@ import { lastStatus } from '../remembering/tracking.ts';
 
 /**
  * A replay runs a copy of a job, while the original may still be in a dead-letter queue or in a backup. So an operator cannot bring the
- * original back as long as the queue remembers the replay. A further replay, an edited copy and a full restore are not checked.
+ * original back as long as the queue remembers the replay. A further replay, an edited copy and a full restore are not checked. Nor is
+ * the message of a shovel, which would acknowledge it at the source, and so lose it.
  */
 
 /** Whether the arriving message comes back to its queue, which has got a replay of its job in the meantime. */
 export function isReplacedByReplay(state: ShardState, queue: QueueState): boolean {
-  const { again, ids } = state.arriving;
+  const { again, ids, origin, stage } = state.arriving;
   const { config, tracking, messages } = queue;
-  if (again === undefined || again.isRestart || again.isAboveLimit || again.replaces !== undefined) return false;
+  if (again === undefined || again.isAboveLimit || stage?.kind === 'restarts' || origin.isShovelled) return false;
   const id = trackedDigestIn(ids);
   if (id === undefined || config.track === undefined || state.version < VERSIONS.v2_0_0) return false;
   const end = tracking!.ends.find(id, state.timeMs, config.track);
@@ -27,10 +29,14 @@ export function isReplacedByReplay(state: ShardState, queue: QueueState): boolea
     const isIdUsedAgain = end !== undefined && end.page.timeAt(end.slot) > replay.atMs;
     return !isIdUsedAgain && lastStatus(state, queue.id, digestOf(replay.jobId), false)!.state !== 'purged';
   }
-  // The replay of a Celery task keeps the id. If it has failed, the arriving message may be its own dead letter.
+  // The replay of a Celery task keeps the id. If it has failed, there are two dead letters, and only one of them may come back.
+  const wasReplayed = tracking!.ends
+    .entriesOf(id, state.timeMs, config.track)
+    .take(RETRIES_COUNTED_MAX)
+    .some(({ page, slot }) => page.offsetAt(slot) === REPLAYED);
   const position = tracking!.living.find(id);
-  if (position === NOT_FOUND)
-    return end?.page.offsetAt(end.slot) === REPLAYED && end.page.endAt(end.slot).how === 'done';
+  if (position === NOT_FOUND) return wasReplayed && end?.page.endAt(end.slot).how === 'done';
+  if (!messages.isInQueue(position)) return false;
   const chunk = messages.chunkOfHeld(position);
-  return messages.isInQueue(position) && offsetOfCopy(queue, chunk, chunk.slotOf(position)) === REPLAYED;
+  return wasReplayed || offsetOfCopy(queue, chunk, chunk.slotOf(position)) === REPLAYED;
 }
