@@ -148,7 +148,7 @@ export class JobQueueAccess {
 
   /** Checks a queue that the user binds. A job queue itself needs its write permission for that anyway. */
   boundQueue(queue: string): BrokerError | undefined {
-    return this.#check(jobQueuesAt(this.#gateway, this.#sender, { queue, isLed: true }));
+    return jobQueueOf(this.#gateway, this.#user.vhost, queue) === undefined ? this.target(queue) : undefined;
   }
 
   /** Checks an exchange that the user binds, or makes an alternate. */

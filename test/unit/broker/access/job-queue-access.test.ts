@@ -157,6 +157,14 @@ describe('dead letters that pass a named exchange', () => {
     expect(declarations().filter(Boolean)).toEqual([]);
   });
 
+  it("are refused for the binding of another's queue, because its owner has not chosen the exchange", async () => {
+    exchange('mails.x');
+    await queue('work.delay', '', 'payments');
+    const access = new SessionAccess({ identity: mailer.identity, vhost: '/' }, gateway);
+    const request = { exchange: 'mails.x', queue: 'work.delay', routingKey: '', arguments: table({}) };
+    expect([mailer.publish('work.delay', 'x'), access.bindQueue(request)]).toMatchObject([REFUSED, REFUSED]);
+  });
+
   it('are followed through an alternate, a bound exchange and a cycle', async () => {
     exchange('mails.x', 'direct', { 'alternate-exchange': text('mails.y') });
     for (const name of ['mails.y', 'mails.z']) exchange(name);
