@@ -9,7 +9,7 @@ import { DEFAULT_EXCHANGE } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { possibleQueues } from '../routing/possible-queues.ts';
 import type { TopologyView } from '../topology/topology.ts';
-import { JOB_SETTINGS } from './parameter-records.ts';
+import { JOB_SETTINGS, type Parameter } from './parameter-records.ts';
 import type { ParametersView } from './parameters.ts';
 
 const EXCHANGE = 'x-dead-letter-exchange';
@@ -21,6 +21,13 @@ interface DeadLetterRoute {
   readonly key: string | undefined;
 }
 
+/** The route of a job queue, and the values that it follows from. */
+interface KnownRoute {
+  readonly route: DeadLetterRoute | undefined;
+  readonly settings: Parameter;
+  readonly common: readonly unknown[];
+}
+
 /** A route, and the job queues that have it. */
 type SharedRoute = DeadLetterRoute & { readonly jobQueues: string[] };
 
@@ -28,7 +35,7 @@ type SharedRoute = DeadLetterRoute & { readonly jobQueues: string[] };
 export type JobQueuesByTarget = ReadonlyMap<string, readonly string[]>;
 
 interface Dependencies {
-  readonly parameters: Pick<ParametersView, 'version' | 'list' | 'jobSettings'>;
+  readonly parameters: Pick<ParametersView, 'version' | 'clusterVersion' | 'list' | 'jobSettings' | 'policiesOf'>;
   readonly topology: () => TopologyView | undefined;
   readonly argumentsOf: (jobQueue: QueueRecord) => FieldTable;
   readonly hasDeadLetterPolicy: (vhost: string) => boolean;
@@ -38,6 +45,8 @@ export class FailedJobTargets {
   readonly #deps: Dependencies;
   readonly #routes = new Map<string, readonly SharedRoute[]>();
   readonly #targets = new Map<string, JobQueuesByTarget>();
+  /** Each new job queue raises the version. The routes of the others are not computed again. */
+  readonly #ofQueues = new WeakMap<QueueRecord, KnownRoute>();
   #version = 0;
 
   constructor(deps: Dependencies) {
@@ -52,13 +61,18 @@ export class FailedJobTargets {
 
   /** The targets by the present bindings. */
   current(vhost: string): JobQueuesByTarget {
-    this.#refresh();
     const targets = new Map<string, readonly string[]>();
-    for (const route of this.#routes.getOrInsertComputed(vhost, () => this.#routesIn(vhost))) {
+    for (const route of this.#knownRoutes(vhost)) {
       for (const name of this.#reachedBy(vhost, route))
         targets.set(name, targets.get(name)?.concat(route.jobQueues) ?? route.jobQueues);
     }
     return targets;
+  }
+
+  /** Whether failed jobs may pass this exchange. Otherwise, its bindings change no targets. */
+  mayPass(vhost: string, name: string): boolean {
+    const exchanges = new Set(this.#knownRoutes(vhost).map(({ exchange }) => exchange));
+    return exchanges.has(name) || exchanges.values().some(one => this.#deps.topology()!.exchange(vhost, one)?.leadsOn);
   }
 
   /** The targets of one queue. Undefined unless it is a job queue with a route of its own. */
@@ -67,15 +81,31 @@ export class FailedJobTargets {
     return route && this.#reachedBy(queue.vhost, route);
   }
 
+  #knownRoutes(vhost: string): readonly SharedRoute[] {
+    this.#refresh();
+    return this.#routes.getOrInsertComputed(vhost, () => this.#routesIn(vhost));
+  }
+
   #routesIn(vhost: string): SharedRoute[] {
     const routes = new Map<string, SharedRoute>();
-    for (const { vhost: own, component, name } of this.#deps.parameters.list()) {
+    const { parameters } = this.#deps;
+    const common = [parameters.clusterVersion, ...parameters.policiesOf(vhost)];
+    for (const parameter of parameters.list()) {
+      const { vhost: own, component, name } = parameter;
       const queue = own === vhost && component === JOB_SETTINGS ? this.#deps.topology()?.queue(vhost, name) : undefined;
-      const route = queue && this.#routeOf(queue);
+      const route = queue && this.#cachedRouteOf(queue, parameter, common);
       if (route !== undefined)
         routes.getOrInsertComputed(JSON.stringify(route), () => ({ ...route, jobQueues: [] })).jobQueues.push(name);
     }
     return [...routes.values()];
+  }
+
+  #cachedRouteOf(queue: QueueRecord, settings: Parameter, common: readonly unknown[]): DeadLetterRoute | undefined {
+    const known = this.#ofQueues.get(queue);
+    const isValid = known?.settings === settings && known.common.length === common.length;
+    const route = isValid && known.common.every((one, i) => one === common[i]) ? known.route : this.#routeOf(queue);
+    this.#ofQueues.set(queue, { route, settings, common });
+    return route;
   }
 
   #routeOf(queue: QueueRecord): DeadLetterRoute | undefined {

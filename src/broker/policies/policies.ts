@@ -162,7 +162,7 @@ export class Policies {
     const source = queueOfFailed(name);
     const sources = [
       source !== undefined && isJobQueue(source) ? source : [],
-      failedJobsOf(parameters.get({ vhost, component: QUEUE_SETTINGS, name })) ?? [],
+      failedJobsOf(parameters.get({ vhost, component: QUEUE_SETTINGS, name })),
       isJobQueue(name) ? [] : this.failedJobTargets.sendersTo(vhost, name),
     ].flat();
     if (sources.length > 0) {

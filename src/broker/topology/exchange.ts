@@ -71,9 +71,14 @@ export class Exchange {
     return (this.foundAlternate ?? this.#alternates.find(this)).name;
   }
 
+  /** Whether a message can go on to another exchange. */
+  get leadsOn(): boolean {
+    return this.#linkCount > 0 || this.alternate !== undefined;
+  }
+
   /** Whether the route can depend on the routing key. */
   get readsRoutingKey(): boolean {
-    return this.type.reads !== 'nothing' || this.#linkCount > 0 || this.alternate !== undefined;
+    return this.type.reads !== 'nothing' || this.leadsOn;
   }
 
   /** In the order of their creation. */

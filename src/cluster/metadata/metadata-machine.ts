@@ -286,15 +286,15 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
       case 'change-parameter':
         return this.#changeParameter(command.change);
       case 'declare-exchange':
-        return this.#changeRouting(command.vhost, () => topology.declareExchange(command, this.version));
+        return this.#changeRouting(command.vhost, command.name, () => topology.declareExchange(command, this.version));
       case 'delete-exchange':
-        return this.#changeRouting(command.vhost, () => topology.deleteExchange(command));
+        return this.#changeRouting(command.vhost, command.name, () => topology.deleteExchange(command));
       case 'declare-queue':
         return this.#declareQueue(command);
       case 'bind':
-        return this.#changeRouting(command.vhost, () => topology.bind(command, this.version));
+        return this.#changeRouting(command.vhost, command.source, () => topology.bind(command, this.version));
       case 'unbind':
-        return this.#changeRouting(command.vhost, () => topology.unbind(command));
+        return this.#changeRouting(command.vhost, command.source, () => topology.unbind(command));
       case 'remove-queue':
         topology.removeQueue(command.queue);
         return DONE;
@@ -345,8 +345,8 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     this.#effects.versionChanged = true;
   }
 
-  #changeRouting(vhost: string, change: () => Result<unknown>): MetadataReply {
-    return replyTo(changeRouting(this.#state, this.settings.policies.failedJobTargets, vhost, change));
+  #changeRouting(vhost: string, name: string, change: () => Result<unknown>): MetadataReply {
+    return replyTo(changeRouting(this.#state, this.settings.policies.failedJobTargets, { vhost, name }, change));
   }
 
   #declareQueue(command: CommandOf<'declare-queue'>): MetadataReply {

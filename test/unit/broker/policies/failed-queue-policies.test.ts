@@ -209,6 +209,18 @@ describe('another queue that gets the failed jobs', () => {
     expect(restoredFrom(log.machine).settings.of(queue('reports.plain'))).toMatchObject(KEPT);
   });
 
+  it.each([
+    ['one binding', [unbind(binding('first', 'reports.plain', 'reports'))]],
+    ['the exchange', [deleteExchange({ vhost: '/', name: 'first', ifUnused: false })]],
+  ])('is spared from the policies of each of its job queues without %s', (_, removals) => {
+    const { log, set, queue } = cluster();
+    set('^reports$', { 'dead-letter-exchange': 'first', 'dead-letter-routing-key': 'reports' });
+    const bindings = ['dead', 'reports'].map(key => bind(binding('first', 'reports.plain', key)));
+    for (const command of [mailsTo('first', 'dead'), JOBS, ...EXCHANGES, ...bindings, ...removals]) log.run(command);
+    set('^reports', REMOVING, 'additive_policy');
+    expect(restoredFrom(log.machine).settings.of(queue('reports.plain'))).toMatchObject(KEPT);
+  });
+
   it('is not one with another key, or a temporary one, whose bindings change no settings', () => {
     const { log, set, configOf } = cluster();
     set('.*', REMOVING);
