@@ -46,13 +46,14 @@ it('names the breaks that clients meet until the upgrade is finished, and then r
   const api = `http://127.0.0.1:${cluster.nodes[0]!.management}/api`;
   const headers = { authorization: `Basic ${btoa('guest:guest')}` };
   expect((await fetch(`${api}/whoami`, { headers: { ...headers, via: '1.1 proxy' } })).status).toBe(401);
+  expect((await fetch(`${api}/definitions`, { method: 'POST', headers, body: '{"name":"shop"}' })).status).toBe(400);
   expect((await fetch(`${api}/warren/jobs?colour=red`, { headers })).status).toBe(400);
   expect(await warren('policies', 'set', 'limit', '^payments$', '{"max-length":100}')).toMatchObject({ code: 0 });
   const BREAKS = [
     'user mailer publishes to job queue payments',
     'queue payments: when the upgrade is finished, a job with a key gets an id of its own',
     'have refused 1 login of user guest through a proxy',
-    "have refused 1 HTTP request of user guest with input that release 1.1.0 ignored or replaced; last reason: unknown query parameter 'colour'",
+    "have refused 2 HTTP requests of user guest with input that release 1.1.0 ignored or replaced; last reason: unknown query parameter 'colour'",
     'queue payments: when the upgrade is finished, the length limit refuses new jobs',
   ];
   const named = async (): Promise<string[]> => {

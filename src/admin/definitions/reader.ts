@@ -6,6 +6,9 @@ import { RelaxedJson, TOO_DEEP } from '../../lib/relaxed-json.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { hasPreset, IMPORT_LENGTH_MAX, PART_ENTRIES_MAX, PART_LENGTH_MAX, partDocuments } from './parts.ts';
 
+/** RabbitMQ's words for a document that is not a JSON object. */
+export const NOT_JSON = 'failed_to_parse_json';
+
 /** The maximum length of a document without its lists. This rest is parsed at once. */
 const FRAME_LENGTH_MAX = 1024 * 1024;
 
@@ -88,8 +91,7 @@ export class DefinitionsReader {
     this.#take(this.#relaxed.end());
     const text = this.#frame.trim();
     const frame = this.#isBroken ? undefined : parseJson(text || '{}');
-    // RabbitMQ's words.
-    if (!isObject(frame)) return failed('failed_to_parse_json');
+    if (!isObject(frame)) return failed(NOT_JSON);
     const unfit = whyNoDefinitions(text === '' ? undefined : frame);
     if (unfit !== undefined) return failed(`the document ${unfit}`);
     return succeeded(partDocuments(frame, ([number]) => this.#lists[number as number] ?? []));

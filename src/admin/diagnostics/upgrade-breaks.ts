@@ -10,6 +10,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { hasJobIds, type QueueConfig } from '../../queue/commands/queue-config.ts';
 import { SCHEDULE, scheduleOf } from '../../service-definitions/schedule/definition.ts';
+import { zoneFault } from '../../service-definitions/schedule/due-times.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { definitionIn, ownQueueOf } from '../../service-definitions/shovel/own-queue.ts';
 import { turnsOf } from '../lists/loop-share.ts';
@@ -83,6 +84,15 @@ const PARAMETER_BREAKS: readonly Break<Parameter>[] = [
     },
     text: 'the message id becomes the key of each run, and a run is skipped while the one before is in the queue',
     next: 'let handlers read it from job.key or the header x-warren-key; if runs may overlap, remove the message id',
+  },
+  {
+    of: 'schedule',
+    affects: parameter => {
+      const parsed = parameter.component === SCHEDULE ? scheduleOf(parameter) : undefined;
+      return parsed?.ok === true && zoneFault(parsed.value.zone) !== undefined;
+    },
+    text: 'a program that sets it again is refused, because its time zone is unknown',
+    next: 'remove the zone, which has no effect on an interval',
   },
   {
     of: 'shovel',

@@ -1,12 +1,12 @@
 import type { DefinitionsImporter } from '../../../admin/definitions/import.ts';
-import { DefinitionsReader } from '../../../admin/definitions/reader.ts';
+import { DefinitionsReader, NOT_JSON } from '../../../admin/definitions/reader.ts';
 import { withinShown } from '../../../admin/parameters/policy-preview.ts';
 import type { ImportResult } from '../../../http-api/settings.ts';
 import type { DefinitionsBody } from '../requests/body.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { declared } from '../requests/declared.ts';
 import { action, type Call, type HttpResponse, NO_CONTENT, ok, withWarnings } from '../requests/endpoint.ts';
-import { badRequest } from '../requests/refusal.ts';
+import { badRequest, StrictRefusal } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { lossesJson } from './policies.ts';
 
@@ -34,7 +34,7 @@ const exportDefinitions = action('administrator', async (call: Call) => {
 async function readImport(call: Call) {
   const { definitions, policyPreviews } = call.management;
   const { documents, redirect } = await uploaded(call);
-  if (!documents.ok) throw badRequest(documents.error);
+  if (!documents.ok) throw documents.error === NOT_JSON ? badRequest(NOT_JSON) : new StrictRefusal(documents.error);
   const [parts, vhost] = [[...documents.value], onlyVhost(call)];
   return {
     parts,

@@ -23,7 +23,7 @@ interface Received extends AsyncIterable<Uint8Array> {
   readonly headers: { readonly 'content-type'?: string | undefined; readonly 'content-length'?: string | undefined };
 }
 
-/** A definitions document in parts that can be imported one after the other. Undefined if it is not a JSON object. */
+/** A definitions document in parts that can be imported one after the other, or the reason for its refusal. */
 export interface DefinitionsBody {
   readonly documents: ReturnType<DefinitionsReader['end']>;
 }

@@ -80,3 +80,9 @@ it('names a schedule with a message id for a job queue, and a shovel from an exc
     expect.stringMatching(/^shovel in: a durable queue on the other broker/),
   ]);
 });
+
+it('names a schedule with an unknown zone', async () => {
+  store('schedule', 'known', { every: '1h', key: 'mails', zone: 'Europe/Berlin' });
+  store('schedule', 'hourly', { every: '1h', key: 'mails', zone: 'Europe/Berln' });
+  expect(await found()).toEqual([expect.stringMatching(/^schedule hourly: a program that sets it again is refused/)]);
+});
