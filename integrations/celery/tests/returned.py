@@ -5,6 +5,7 @@ import signal
 import socket
 import time
 
+from amqp import Message
 from celery import chord, group, signals
 from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, Proxy, administer, port_pair, until, worker
 from kombu import Queue
@@ -13,6 +14,7 @@ from shop import lines, note
 
 import warren_celery
 from warren_celery.api import Api
+from warren_celery.internals import publish_unconfirmed
 
 
 class Returned(Scene):
@@ -73,6 +75,26 @@ class Returned(Scene):
         self.open()
         self.work()
         self.check_late_states()
+
+    def test_a_worker_leaves_the_result_of_a_revoked_task_to_the_worker_that_has_it(self):
+        self.open(result_backend_transport_options={"queue": "held"})
+        self.vhost.declare("held", {"x-track": "1D"})
+        self.work()
+        self.end_of(self.s("now").delay())
+        for is_run in True, False:
+            result = self.s("add", 1, 2).apply_async(queue=Queue("held", no_declare=True))
+            with self.app.connection() as connection:
+                channel, backend = connection.default_channel, self.app.backend
+                tag = channel.basic_get("held").delivery_tag
+                self.assertEqual(len(self.app.control.revoke(result.id, reply=True, limit=1, timeout=LIMIT_SECONDS)), 1)
+                # The acknowledgement can arrive between any check and a write, so nothing may be written.
+                self.assertEqual(result.state, "PENDING")
+                if is_run:
+                    sent = Message(backend.encoded(result.id, 3, "SUCCESS", None), content_type=backend.content_type)
+                    publish_unconfirmed(channel, f"amq.result.{tag}", sent)
+                    channel.basic_ack(tag)
+            self.end_of(result)
+            self.assertEqual(result.state, "SUCCESS" if is_run else "REVOKED")
 
     def test_an_expired_task_does_not_end_a_worker_whose_backend_refuses_it(self):
         self.open()
