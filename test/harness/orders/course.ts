@@ -40,6 +40,8 @@ export class Course {
   #disturbances = 0;
   /** While a cancellation holds: the number of attempts that were delivered before it. */
   #deliveredMax: number | undefined;
+  /** The victim's lives that had an attempt before the cancellation. */
+  #cancelledLives = new Set<string>();
   #isOver = false;
   /** Whether the victim's worker may be trying to send a refused step. */
   #isSending = false;
@@ -157,7 +159,7 @@ export class Course {
 
   async #sendBack(): Promise<void> {
     const { next, retries, shape, steps, victim, pauseMs } = this.order;
-    const { operator, shop } = this.#world;
+    const { operator, shop, setup } = this.#world;
     const id = this.#id;
     // The poll of a chord has time to notice the failure.
     await delay(pauseMs);
@@ -176,6 +178,7 @@ export class Course {
       );
     else if (isRedrive) await this.#redrive(queue);
     else await operator.bulk('replay', victim.queue, id, { offsets: [await this.#firstOffset()], all_states: true });
+    if (next === 'replay' && setup === 'jobs') await this.#until('its replay', async () => this.#lastId(id) !== id);
     await this.#checkRunning();
   }
 
@@ -250,10 +253,24 @@ export class Course {
     const states = await operator.states(this.#id, this.order.revokes ? 'GET' : 'DELETE');
     const mayBeOnItsWay = !isHeld && states.some(({ state }) => state === 'running');
     this.#deliveredMax = this.#account.begun + Number(mayBeOnItsWay) + Number(this.#isDisturbed);
+    this.#cancelledLives = new Set(this.#account.lives);
+  }
+
+  /**
+   * A step that runs again publishes the next one again. A cancellation has freed the id, so that copy is a newly published job, which
+   * only a revocation cancels ("Later messages with the id" in `docs/reference/job-state.md`).
+   */
+  #livesPublishedAgain(): string[] {
+    const { steps, victim, revokes } = this.order;
+    const sender = stepsBefore(this.order, steps.indexOf(victim)).at(-1);
+    if (sender === undefined || revokes) return [];
+    const copies = this.#world.bank.of(sender.id).ended - 1;
+    return [...new Set(this.#account.lives).difference(this.#cancelledLives)].slice(0, Math.max(0, copies));
   }
 
   #checkCancellation(): void {
-    const { begun } = this.#account;
+    const newLives = this.#livesPublishedAgain();
+    const begun = this.#account.lives.filter(life => !newLives.includes(life)).length;
     if (begun > (this.#deliveredMax ?? begun))
       this.#broken('cancel', `${begun} attempts, ${this.#deliveredMax} before`);
   }
@@ -281,7 +298,14 @@ export class Course {
   }
 
   async #state(id = this.#id): Promise<State | undefined> {
-    return (await this.#world.operator.states(id))[0];
+    return (await this.#world.operator.states(this.#lastId(id)))[0];
+  }
+
+  /** A replay has an id of its own, unless it is a Celery task. The bank learns that id from its first attempt. */
+  #lastId(id: string): string {
+    const { setup, bank } = this.#world;
+    const hasOwnId = setup === 'jobs' && this.order.next === 'replay';
+    return (hasOwnId && bank.of(id).lives.find(life => life !== id)) || id;
   }
 
   async #end(): Promise<State | undefined> {
