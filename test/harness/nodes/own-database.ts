@@ -1,7 +1,8 @@
-import { execFileSync, type SpawnOptions, spawn } from 'node:child_process';
+import { execFile, execFileSync, type SpawnOptions, spawn } from 'node:child_process';
 import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { KeyAndCertificate } from '../../../src/cli/server/throw-away-authority.ts';
 import type { DatabaseAddress, DatabaseKind } from '../../../src/service-definitions/shovel/database-address.ts';
 import { parseDatabaseAddress } from '../../../src/service-definitions/shovel/database-address.ts';
@@ -112,11 +113,8 @@ export class OwnDatabase {
     const { create } = database.#program;
     const directory = database.#directory;
     const [command, ...words] = create(directory);
-    execFileSync(command!, words, {
-      ...databaseAccount(directory),
-      cwd: directory,
-      stdio: ['ignore', 'ignore', 'inherit'],
-    });
+    // Nodes in this process would lose their leases during a synchronous call.
+    await promisify(execFile)(command!, words, { ...databaseAccount(directory), cwd: directory });
     await database.run();
     return database;
   }
