@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { type ConsumeMessage, connect } from 'amqplib';
 import { afterAll, beforeAll, it, type TestContext } from 'vitest';
+import type { ClusterStatus } from '../../src/http-api/cluster.ts';
 import type { LeasedDeliveries, LeaseRow } from '../../src/http-api/queues.ts';
-import { CLOSED_LEASE_MS } from '../../src/message/job-lease.ts';
+import { CLOSED_LEASE_MS, LEASE_MS } from '../../src/message/job-lease.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RawClient, spoken } from '../harness/clients/raw-amqp-client.ts';
@@ -122,10 +123,18 @@ it.concurrent('keeps the deliveries of a cancelled consumer, and of one whose no
 
 it.concurrent('ends the short lease of a dead worker, and counts the attempt', async context => {
   const { proxy } = await holding(context, 'poison', 1, { 'x-delivery-limit': 0 });
+  const { shard } = await http().get<{ shard: number }>('/api/queues/%2F/poison');
+  const termOfShard = async () =>
+    (await http().get<ClusterStatus>('/api/warren/cluster')).shards.find(({ id }) => id === shard)!.term;
+  const term = await termOfShard();
   const cutMs = nowMs();
   proxy.cut();
-  await context.expect.poll(() => stateOf('poison-0'), { timeout: 20_000 }).toMatchObject({ state: 'failed' });
-  context.expect(nowMs() - cutMs).toBeGreaterThan(4_000);
+  await context.expect.poll(() => stateOf('poison-0')).toMatchObject({ state: 'failed' });
+  const tookMs = nowMs() - cutMs;
+  context.expect(tookMs).toBeGreaterThan(4_000);
+  // A busy machine can cause an election, and a new leader lets each lease begin again with its full length.
+  const limitMs = (await termOfShard()) === term ? 20_000 : 20_000 + 2 * LEASE_MS;
+  context.expect(tookMs).toBeLessThan(limitMs);
 });
 
 it.concurrent('starts the long lease when heartbeats are missed, because the worker may live', async context => {
