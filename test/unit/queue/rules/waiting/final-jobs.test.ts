@@ -88,6 +88,17 @@ describe.each<[Partial<QueueConfig>, boolean]>(
     expect([run(part('a#retry-1'), done(1)), run(done(2))]).toEqual([['a#retry-1'], ['final']]);
   });
 
+  it.each([
+    ['before', []],
+    ['after', [done(1)]],
+  ])('waits for a retry that arrives while an operator has it, returned %s the failed part has left', (_, first) => {
+    const { run } = batches();
+    run(part('a'), FINAL, consume(1));
+    run(get(2, QUEUE, false, 1));
+    expect(run(part('a#retry-1'), ...first)).toEqual([]);
+    expect([run(settle(Settlement.spared, 2, 1, 1), done(1)), run(done(2))]).toEqual([['a#retry-1'], ['final']]);
+  });
+
   it('stays first once a worker has it', () => {
     const { run } = batches();
     expect([run(FINAL, consume(1)), run(part('late'))]).toEqual([['final'], []]);
