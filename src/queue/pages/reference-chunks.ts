@@ -149,10 +149,20 @@ export class ReferenceChunk extends StatePage {
 
   /** Stores the message in place of a ready one. */
   replace(pool: ChunkPool, slot: number, message: ArrivingMessage): void {
-    const storage = this.storage!.isShared ? this.#grow(pool, this.storage!.capacity) : this.storage!;
+    const storage = this.#unshared(pool);
     storage.clear(slot);
     storage.put(slot, message);
     this.isMixed = true;
+  }
+
+  /** Changes the expiry of a message. */
+  setTime(pool: ChunkPool, slot: number, timeMs: number): void {
+    this.#unshared(pool).timeColumn()[slot] = timeMs;
+  }
+
+  /** A checkpoint may still read the columns that usually never change. */
+  #unshared(pool: ChunkPool): ChunkStorage {
+    return this.storage!.isShared ? this.#grow(pool, this.storage!.capacity) : this.storage!;
   }
 
   /** Frees the storage of a chunk whose references are all gone. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { digestOf } from '../../../../../src/lib/digest.ts';
 import { BATCH_HEADER } from '../../../../../src/message/batch.ts';
-import { type MessageFields, TRACKED_ID } from '../../../../../src/message/message-block.ts';
+import { type MessageFields, ResultMode, TRACKED_ID } from '../../../../../src/message/message-block.ts';
 import { writeCommand, writeContinue } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
@@ -33,6 +33,13 @@ const part =
     });
   };
 const FINAL = part('final', { isBarrier: true });
+const result = (id: string, number: ResultMode = ResultMode.ofMessage, more: Partial<MessageFields> = {}): Write =>
+  part(id, {
+    ids: [{ header: TRACKED_ID, digest: digestOf(id) }],
+    messageGroups: undefined,
+    resultOf: { consumer: 0, number },
+    ...more,
+  });
 const done = (number: number): Write => settle(Settlement.settle, 1, number, number);
 
 describe.each<[Partial<QueueConfig>, boolean]>(
@@ -103,6 +110,27 @@ describe.each<[Partial<QueueConfig>, boolean]>(
     const { run } = batches();
     expect([run(FINAL, consume(1)), run(part('late'))]).toEqual([['final'], []]);
     expect([run(settle(Settlement.spared, 1, 1, 1)), run(done(2))]).toEqual([['final'], ['late']]);
+  });
+
+  it('has the results of its parts however long it waits, and no others are kept', () => {
+    const { driver, run, later } = batches();
+    const kept = () => ['a', 'b', 'c', 'single'].filter(id => driver.machine.resultOf(QUEUE, digestOf(id)));
+    run(part('single', { messageGroups: undefined }), consume(1));
+    run(result('single'), done(1));
+    run(part('a'));
+    run(result('a'), result('a'), part('b'), done(2));
+    run(result('b', ResultMode.final), part('slow'), FINAL, done(3));
+    run(result('c', ResultMode.restored, { messageGroups: [{ header: BATCH_HEADER, number: 1 }] }));
+    for (const days of [1.5, 1, 30]) {
+      later(days * DAY.ms);
+      expect(kept()).toEqual(['a', 'b', 'c']);
+    }
+    expect(run(done(4))).toEqual(['final']);
+    later(2 * DAY.ms);
+    expect(kept()).toEqual(['a', 'b', 'c']);
+    run(done(5));
+    later(DAY.ms + 1_000);
+    expect(kept()).toEqual([]);
   });
 
   it('is not delivered between two portions of a purge', () => {
