@@ -45,17 +45,25 @@ export const replacedBy = (jobId: string): string => REPLACED_BY + jobId;
 export const successorIn = (reason: string | undefined): string | undefined =>
   reason?.startsWith(REPLACED_BY) ? reason.slice(REPLACED_BY.length) : undefined;
 
-/** The id of the record whose reason is the publish time of a job with `keepLast` that has returned to its queue, as after a redrive. */
-export const returnIdOf = (jobId: string): string => `x-warren-returned:${jobId}`;
+/** The id of the record whose reason is the publish time of a job with `keepLast`. */
+export const publishTimeIdOf = (jobId: string): string => `x-warren-published:${jobId}`;
 
 /** The last job that a queue has had with a key. */
 export interface LastJob {
   readonly id: string;
   readonly isInQueue: boolean;
-  /** Known only if the job has returned. Any other job has arrived after those that return now. */
+  /** Undefined: the job has no `keepLast`, or the queue has forgotten the time. It then counts as newer. */
   readonly publishedMs: number | undefined;
 }
 
-/** Whether a returning job with `keepLast` must stay out, because it is there already, or its data would overwrite newer data. */
-export const isSuperseded = (id: string, publishedMs: number, last: LastJob): boolean =>
-  last.id === id ? last.isInQueue : (last.publishedMs ?? Number.POSITIVE_INFINITY) > publishedMs;
+/** A job with `keepLast` that an operator brings to a queue. */
+export interface ReturningJob {
+  readonly id: string;
+  readonly publishedMs: number;
+  /** Whether it has left this queue before. The last job has then arrived after it, whatever the clocks of their nodes say. */
+  readonly hasEnded: boolean;
+}
+
+/** Whether the job must stay out, because it is there already, or its data would overwrite newer data. */
+export const isSuperseded = ({ id, publishedMs, hasEnded }: ReturningJob, last: LastJob): boolean =>
+  last.id === id ? last.isInQueue : hasEnded || (last.publishedMs ?? Number.POSITIVE_INFINITY) > publishedMs;

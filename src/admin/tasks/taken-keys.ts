@@ -1,7 +1,7 @@
 import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { succeeded } from '../../lib/result.ts';
-import { isSuperseded, type LastJob, returnIdOf } from '../../message/job-key.ts';
+import { isSuperseded, type LastJob, publishTimeIdOf } from '../../message/job-key.ts';
 import { isLiving } from '../../queue/rules/remembering/tracking.ts';
 import { messageStates, type StatesGateway } from '../messages/message-states.ts';
 
@@ -30,21 +30,31 @@ async function lastJobWith(
     return succeeded(
       byKey.value.found.some(isLiving) ? { id: key, isInQueue: true, publishedMs: undefined } : undefined,
     );
-  const [states, returned] = await Promise.all([statesOf(id), statesOf(returnIdOf(id))]);
+  const [states, time] = await Promise.all([statesOf(id), statesOf(publishTimeIdOf(id))]);
   if (!states.ok) return states;
-  if (!returned.ok) return returned;
-  const [record] = returned.value.found;
+  if (!time.ok) return time;
+  const [record] = time.value.found;
   return succeeded({ id, isInQueue: states.value.found.some(isLiving), publishedMs: record && Number(record.reason) });
 }
 
-/** Yields those of the arrivals with one key that their queue would leave out. */
-function* leftOut(arrivals: readonly KeyedArrival[], known: LastJob | undefined): Generator<KeyedArrival> {
-  let last = known;
+/** Returns those of the arrivals with one key that their queue would leave out. */
+async function leftOut(gateway: StatesGateway, arrivals: readonly KeyedArrival[]): Promise<Result<KeyedArrival[]>> {
+  const known = await lastJobWith(gateway, arrivals[0]!);
+  if (!known.ok) return known;
+  let last = known.value;
+  const left: KeyedArrival[] = [];
   for (const arrival of arrivals) {
-    const { id, publishedMs } = arrival;
-    if (last && (publishedMs === undefined ? last.isInQueue : isSuperseded(id, publishedMs, last))) yield arrival;
+    const { target, id, publishedMs } = arrival;
+    let isLeft = last?.isInQueue === true;
+    if (last !== undefined && publishedMs !== undefined) {
+      const states = await messageStates(gateway, [target], id, false);
+      if (!states.ok) return states;
+      isLeft = isSuperseded({ id, publishedMs, hasEnded: states.value.found.length > 0 }, last);
+    }
+    if (isLeft) left.push(arrival);
     else last = { id, isInQueue: true, publishedMs };
   }
+  return succeeded(left);
 }
 
 /** Returns the arrivals that their queues would leave out, because of a job in the queue or an earlier arrival with the same key. */
@@ -57,9 +67,9 @@ export async function withTakenKeys(
   const left = new Set<KeyedArrival>();
   for (let at = 0; at < groups.length; at += TOGETHER) {
     const some = groups.slice(at, at + TOGETHER);
-    for (const [i, last] of (await Promise.all(some.map(([first]) => lastJobWith(gateway, first!)))).entries()) {
-      if (!last.ok) return last;
-      for (const arrival of leftOut(some[i]!, last.value)) left.add(arrival);
+    for (const found of await Promise.all(some.map(group => leftOut(gateway, group)))) {
+      if (!found.ok) return found;
+      for (const arrival of found.value) left.add(arrival);
     }
   }
   return succeeded(left);

@@ -1,5 +1,5 @@
 import { type Digest, digestOf } from '../../../lib/digest.ts';
-import { isSuperseded, returnIdOf } from '../../../message/job-key.ts';
+import { isSuperseded, publishTimeIdOf } from '../../../message/job-key.ts';
 import { type JobAlias, trackedDigestIn } from '../../../message/message-block.ts';
 import { hasJobIds } from '../../commands/queue-config.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
@@ -21,7 +21,7 @@ import { endFollowing } from '../waiting/message-groups.ts';
  * Two jobs hold one key only while a consumer has the first, and the second is its follower (`arriving/last-messages.ts`).
  *
  * A job with `keepsLast` that returns, as in a redrive, must not overwrite newer data. So it stays out if the last job with its key is newer.
- * It leaves a record of its publish time among the ends, because a newer job may return after it.
+ * Each such job leaves a record of its publish time among the ends, because a newer one may come from another queue.
  */
 
 /** Keep the aliases apart from the ends of jobs whose ids have the same text. The numbers are on disk. */
@@ -29,13 +29,13 @@ const ALIAS = { key: 0x6b65_7973, replay: 0x7265_706c } as const;
 
 const aliasDigest = (kind: keyof typeof ALIAS, [a, b, c]: Digest): Digest => [(a ^ ALIAS[kind]) >>> 0, b, c];
 
-function addRecord(state: ShardState, { tracking, config }: QueueState, digest: Digest, text: string): void {
+export function addRecord(state: ShardState, { tracking, config }: QueueState, digest: Digest, text: string): void {
   tracking!.ends
     .add(state.tracker, digest, state.timeMs, config.track!)
     .describe({ how: 'replaced', attempts: 0, reason: text }, state.version);
 }
 
-function findRecord({ timeMs }: ShardState, { tracking, config }: QueueState, digest: Digest) {
+export function findRecord({ timeMs }: ShardState, { tracking, config }: QueueState, digest: Digest) {
   const found = tracking!.ends.find(digest, timeMs, config.track!);
   return found && { text: found.page.endAt(found.slot).reason!, atMs: found.page.timeAt(found.slot) };
 }
@@ -65,8 +65,9 @@ export function recordAliases(state: ShardState, queue: QueueState, position: nu
   const key = own ?? (replayOf && { digest: keyOfReplay(replayOf.digest), jobId: replayOf.jobId });
   if (replayOf !== undefined) addAlias(state, queue, 'replay', replayOf);
   if (key === undefined) return;
-  const { isMoved, publishedMs } = state.arriving;
-  if (isMoved && keepsLastJob(state, queue)) addRecord(state, queue, digestOf(returnIdOf(key.jobId)), `${publishedMs}`);
+  const { publishedMs } = state.arriving;
+  if (publishedMs > 0 && keepsLastJob(state, queue))
+    addRecord(state, queue, digestOf(publishTimeIdOf(key.jobId)), `${publishedMs}`);
   const { messages, tracking } = queue;
   const earlier = tracking!.keys.find(key.digest);
   if (earlier !== NOT_FOUND) {
@@ -149,9 +150,10 @@ function hasNewerJob(state: ShardState, queue: QueueState): boolean {
   const holder = keyHolder(state, queue);
   const id = holder ?? findAlias(state, queue, 'key', key!.digest)?.jobId;
   if (id === undefined) return false;
-  const returned = findRecord(state, queue, digestOf(returnIdOf(id)));
-  const last = { id, isInQueue: holder !== undefined, publishedMs: returned && Number(returned.text) };
-  return isSuperseded(key!.jobId, publishedMs, last);
+  const time = findRecord(state, queue, digestOf(publishTimeIdOf(id)));
+  const last = { id, isInQueue: holder !== undefined, publishedMs: time && Number(time.text) };
+  const hasEnded = queue.tracking!.ends.knows(digestOf(key!.jobId), state.timeMs, queue.config.track!);
+  return isSuperseded({ id: key!.jobId, publishedMs, hasEnded }, last);
 }
 
 /** The id of the last job whose key has this digest. Undefined: there is none, or a job with that id is in the queue or has ended later. */

@@ -145,6 +145,15 @@ describe.each([false, true])('keepLast (restored after each step: %s)', isRestor
     expect(afterFailures(Settlement.settle).run(redriven('old', 1))).toEqual([]);
   });
 
+  it('takes a newer job from another queue, and no older one, nor one of its own from a node with a fast clock', () => {
+    const { run } = jobQueue(isRestored);
+    run(consume(1), last('failed', { publishedMs: 30 }));
+    run(end(Settlement.discard, 1), last('done', { publishedMs: 20 }));
+    run(end(Settlement.settle, 2));
+    expect([run(redriven('failed', 30)), run(redriven('older', 10))]).toEqual([[], []]);
+    expect(run(redriven('newer', 40))).toEqual(['newer']);
+  });
+
   it('runs the newer job last if the queue has forgotten both', () => {
     const { run, later } = afterFailures();
     later(2 * DAY.ms);
