@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { KeptOrder } from '../../../src/admin/messages/kept-messages.ts';
 import { ADMINISTRATOR } from '../../../src/admin/parameters/agreed-work.ts';
 import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
@@ -30,23 +30,31 @@ async function jobQueue(settings: Record<string, FieldValue> = {}) {
     await shell.world.until('the task ends', () => endOfTask(shell, task) !== undefined);
   };
   const order = { vhost, user: 'guest', rate: undefined };
+  async function publish(messageId: string, more: Record<string, FieldValue> = {}): Promise<void> {
+    const headers = table({ [ID_HEADER]: text(messageId), ...more });
+    await shell.world.until('it may publish', () => client.connection.mayPublish);
+    client.publish('jobs', messageId, '', {
+      headers: () => headers,
+      properties: encodeProperties({ messageId, headers }),
+    });
+    await shell.world.run(1_000);
+  }
   return {
     waiting: () => client.count('jobs'),
     wait: (ms: number) => shell.world.run(ms),
     purge: () => scene.done(client.session.purgeQueue('jobs')),
     failed: () => client.count('failed'),
-    async publish(messageId: string, more: Record<string, FieldValue> = {}): Promise<void> {
-      const headers = table({ [ID_HEADER]: text(messageId), ...more });
-      await shell.world.until('it may publish', () => client.connection.mayPublish);
-      client.publish('jobs', messageId, '', {
-        headers: () => headers,
-        properties: encodeProperties({ messageId, headers }),
-      });
-      await shell.world.run(1_000);
+    publish,
+    /** As a script sends a dead letter back. */
+    async republish(headers: Record<string, FieldValue> = {}): Promise<void> {
+      const death: FieldValue = { type: 'table', value: table({ queue: text('jobs'), reason: text('rejected') }) };
+      await publish('pay', { ...headers, 'x-death': { type: 'array', value: [death] } });
+      await client.get('failed', true);
     },
-    async work(how: 'settle' | 'discard'): Promise<void> {
+    async work(how: 'settle' | 'discard', during?: () => Promise<void>): Promise<void> {
       const got = await client.get('jobs');
       if (typeof got === 'string') throw new Error(got);
+      await during?.();
       client.settle(got, how);
       await shell.world.run(1_000);
     },
@@ -139,6 +147,42 @@ it.each(JOB_KINDS)('loses no dead letter of %s that a shovel moves during its re
   await jobs.replay();
   await jobs.shovel();
   expect([await jobs.waiting(), await jobs.failed()]).toEqual([2, 0]);
+});
+
+describe.each(['shovel', 'republish'] as const)('%s', sendBack => {
+  it.each(JOB_KINDS)('drops the dead letter of %s whose replay is done', async (_, headers) => {
+    const jobs = await jobQueue({ 'x-cache-ttl': int(10_000) });
+    await jobs.publish('pay', headers);
+    await jobs.work('discard');
+    await jobs.replay();
+    await jobs.work('settle');
+    await jobs.wait(20_000);
+    await jobs[sendBack](headers);
+    expect([await jobs.waiting(), await jobs.failed()]).toEqual([0, 0]);
+  });
+
+  it('keeps a dead letter without a deduplication id, which may be another job', async () => {
+    const jobs = await jobQueue({ 'x-deduplication-header': text('absent') });
+    await jobs.publish('pay');
+    await jobs.work('discard');
+    await jobs.replay();
+    await jobs.work('settle');
+    await jobs[sendBack]();
+    expect([await jobs.waiting(), await jobs.failed()]).toEqual([1, 0]);
+  });
+});
+
+it('does not redrive a Celery task whose replay has published a retry before its acknowledgement', async () => {
+  const jobs = await jobQueue();
+  await jobs.publish('pay', CELERY_TASK);
+  await jobs.work('discard');
+  await jobs.replay();
+  await jobs.work('settle', () => jobs.publish('pay#retry-1', CELERY_TASK));
+  await jobs.redrive();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([1, 1]);
+  await jobs.work('settle');
+  await jobs.redrive();
+  expect([await jobs.waiting(), await jobs.failed()]).toEqual([0, 1]);
 });
 
 it.each(JOB_KINDS)('replays %s again whose replay is done', async (_, headers) => {
