@@ -36,7 +36,7 @@ export interface MessageFields extends JobFields {
   readonly isWhole?: boolean | undefined;
   /** Set for a message that an operator, a task or a backup stores again. It implies `isWhole` and `isMoved`. */
   readonly again?: StoredAgain | undefined;
-  /** When a message that was in a queue before was published, in ms since 1970, if this is known. A restored stream keeps it. */
+  /** When a message that was in a queue before, or a job with `keepsLast`, was published, in ms since 1970. A restored stream keeps it. */
   readonly publishedMs?: number | undefined;
   /** Set for a message from the history of its queue, so that the history does not store it again. */
   readonly isReplayed?: boolean | undefined;
@@ -111,6 +111,9 @@ export interface MessageOrigin {
  * has an empty name.
  */
 export const TRACKED_ID = '';
+
+/** The `header` of the id that all copies of a workflow's step share, and no step of another submission (`rules/arriving/repeated-steps.ts`). */
+export const STEP_ID = '\x05';
 
 export const trackedDigestIn = (ids: readonly PublishId[] | undefined): Digest | undefined =>
   ids?.find(({ header }) => header === TRACKED_ID)?.digest;

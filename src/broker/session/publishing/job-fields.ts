@@ -9,7 +9,15 @@ import { KEY_HEADER, RUN_HEADER } from '../../../message/job-key.ts';
 import { isCeleryTask } from '../../../message/job-name.ts';
 import { type JobOrigin, PUBLISHED } from '../../../message/job-origin.ts';
 import { CONTINUED, type JobStage } from '../../../message/job-stage.ts';
-import { type JobAlias, type JobFields, type MessageFields, TRACKED_ID } from '../../../message/message-block.ts';
+import {
+  type JobAlias,
+  type JobFields,
+  type MessageFields,
+  type PublishId,
+  STEP_ID,
+  TRACKED_ID,
+  trackedDigestIn,
+} from '../../../message/message-block.ts';
 import { keyIn } from '../../../message/own-id.ts';
 import { messageIdOf } from '../../../message/properties.ts';
 import { isEncodedRetry } from '../../../message/published-retry.ts';
@@ -28,6 +36,9 @@ interface Arriving
 
 const NONE: JobFields = {};
 const ENCODED_DEATHS = encodedName(DEATHS);
+/** The header in which `warren_celery` numbers the submission of a workflow, for its steps. */
+const SUBMISSION = 'warren_submission';
+const ENCODED_SUBMISSION = encodedName(SUBMISSION);
 const ENCODED_KEY = encodedName(KEY_HEADER);
 /** The header with the type of a string. A task that no other task has published has it without a value. */
 const ENCODED_PARENT = [...encodedName('parent_id'), 'S'.charCodeAt(0)];
@@ -56,13 +67,25 @@ export function jobFieldsOf(message: Arriving, plan: RoutePlan, given?: JobStage
   const { origin = PUBLISHED, isKeyed } = message;
   const { isUnique = false, isScheduled = false } = origin;
   const key = ownKeyOf(message);
-  if (!plan.hasJobIds) return { ids, stage, origin: { isUnique, isScheduled }, key, isKeyed };
+  const withStep = stage === undefined ? withStepId(ids, message) : ids;
+  if (!plan.hasJobIds) return { ids: withStep, stage, origin: { isUnique, isScheduled }, key, isKeyed };
   const isOnlyTracked = stage === undefined && ids.length === 1 && ids[0]!.header === TRACKED_ID;
   let found = origin;
   if (message.exchange.startsWith(BRIDGE_EXCHANGE)) found = { ...found, isShovelled: true };
   if (isOnlyTracked && isOfWorker) found = { ...found, mayBeRetry: true };
   if (hasHeaders(message.properties)) found = withOriginInHeaders(found, message, plan, isOnlyTracked);
-  return { ids, stage, origin: found, key, isKeyed };
+  return { ids: withStep, stage, origin: found, key, isKeyed };
+}
+
+/** Adds `STEP_ID` to the ids of a step that a worker publishes. */
+function withStepId(
+  ids: readonly PublishId[],
+  { properties, headers, origin, hasOwnIds }: Arriving,
+): readonly PublishId[] {
+  if (!hasOwnIds || origin?.isShovelled || !mayHaveHeader(properties, ENCODED_SUBMISSION)) return ids;
+  const [id, submission] = [trackedDigestIn(ids), headers()?.get(SUBMISSION)];
+  if (id === undefined || submission === undefined || !('value' in submission) || headers()!.has(DEATHS)) return ids;
+  return [...ids, { header: STEP_ID, digest: digestOf(`step ${id.join()} ${submission.value}`) }];
 }
 
 /** The fields of a message that was in a queue before. `checksKey`: the queue leaves the message out if its key is taken. */
