@@ -69,7 +69,8 @@ it('translates the stored offsets of a truncated stream, so that no reader skips
   // A restore of one queue changes no offset, and recognises a backup that differs only in the offsets.
   client.store(STREAM, 'middle', 0);
   await storedBy('middle');
-  expect(await warren('restore', 'running', '--queue', STREAM)).toMatchObject({ code: 0 });
+  expect(await warren('restore', 'running', '--queue', STREAM)).toMatchObject({ code: 1 });
+  expect(await warren('restore', 'running', '--queue', STREAM, '--all-states')).toMatchObject({ code: 0 });
   expect((await warren('restore', 'without-offsets', '--queue', STREAM)).out).toContain('skipped');
   expect(await storedBy('middle')).toEqual({ code: Code.ok, value: 0 });
 });
@@ -128,6 +129,8 @@ it('keeps the times of a stream, and says where the backup is from', async () =>
     new RegExp(`with the id ${id}, made at \\S+ from the data directory`),
   );
   expect(await countBefore(betweenMs)).toBe(1);
-  expect((await warren('restore', 'running', '--queue', STREAM)).out).toContain(`with the id ${id}, made at ${madeAt}`);
+  expect((await warren('restore', 'running', '--queue', STREAM, '--all-states')).out).toContain(
+    `with the id ${id}, made at ${madeAt}`,
+  );
   expect(await countBefore(afterMs)).toBe(2);
 });

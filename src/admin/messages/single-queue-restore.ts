@@ -150,8 +150,8 @@ export class SingleQueueRestore {
   /** Without `x-track`, a queue cannot know which messages of the backup it still has. Commands of 1.1.0 send no time, and are not refused. */
   async #refusalOfFirst(): Promise<Result<never> | undefined> {
     const { again, allStates, backedUpAtMs } = this.#single;
-    const { track, stream } = this.#deps.gateway.settings.of(this.#queue);
-    if (!backedUpAtMs || stream !== undefined) return undefined;
+    const { track } = this.#deps.gateway.settings.of(this.#queue);
+    if (!backedUpAtMs) return undefined;
     const summary = await queryLeader(this.#deps, 'queue-mark', this.#queue, {}, TRIES_MAX);
     if (!summary.ok) return summary;
     if (!again && (summary.value.restoredAtMs ?? 0) > backedUpAtMs) return invalid(restoredSinceText(this.#queue.name));

@@ -4,6 +4,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 import { arrivalMs } from '../remembering/history-copies.ts';
+import { namesToChange } from '../remembering/stream-names.ts';
 import { allowSurplus } from './surplus.ts';
 
 /** Continues the past of the arriving message, which an operator, a task or a backup has stored again at `position`. */
@@ -27,9 +28,10 @@ export function continuePast(state: ShardState, queue: QueueState, position: num
 export function noteRestore(state: ShardState, queues: readonly QueueState[]): void {
   if (state.arriving.again === undefined || state.version < VERSIONS.v2_0_0) return;
   for (const queue of queues) {
-    if (queue.isStream) continue;
     state.tracker.touch(queue);
-    state.totalsOf(queue).restoredMs = Math.ceil(state.timeMs);
+    // The time in the totals of a stream would let the maximum age of its other messages begin again.
+    const record = queue.isStream ? namesToChange(state, queue) : state.totalsOf(queue);
+    record.restoredMs = Math.ceil(state.timeMs);
   }
 }
 

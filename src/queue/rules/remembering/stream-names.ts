@@ -18,7 +18,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { StreamNames } from '../../state/stream-names.ts';
 
-function namesToChange(state: ShardState, queue: QueueState): StreamNames {
+export function namesToChange(state: ShardState, queue: QueueState): StreamNames {
   queue.names ??= new StreamNames(queue.id);
   state.tracker.touch(queue.names);
   return queue.names;
