@@ -291,6 +291,15 @@ it.concurrent('refuses a batch in a part, but not in a final job', async ({ expe
   expect(await last.promise).toBe('last');
 });
 
+it.concurrent('sends the final job from a client that has not published before', async ({ expect }) => {
+  await using fresh = await connect(`127.0.0.1:${cluster.ports[1]!.grpc}`);
+  const [parents, parts] = [await fresh.jobs('fresh'), await fresh.jobs('fresh-parts', { batches: true })];
+  parents.work((_, job) => job.batch(parts, [], { name: 'send' }));
+  const parent = await (await warren.jobs('fresh')).publish({});
+  await parent.result();
+  expect([await parent.status(), await parts.counts()]).toMatchObject([{ attempts: 1 }, { waiting: 1 }]);
+});
+
 it.concurrent('says what a queue lacks for batches', async ({ expect }) => {
   const plain = await warren.jobs('plain', { attempts: 1 });
   plain.work((_, job) => job.batch(plain, [1], { name: 'send' }));

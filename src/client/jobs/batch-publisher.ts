@@ -24,14 +24,12 @@ import { PermanentError } from '../values/permanent-error.ts';
  * A cancellation takes the parts that the record counts, and that are in the queue. So the parent stores the record before each round, and
  * repeats a cancellation that has come during the round.
  *
- * A promoted standby may lack confirmed parts. So the final job must not wait in the client for the next node: it is sent only just after a
- * save, which no attempt from before the promotion can make.
+ * A promoted standby may lack confirmed parts, and refuses the saves of an attempt from before the promotion. So the final job is sent only
+ * over a stream that was open before the last save.
  */
 
 /** The number of parts that are published together. The parent has at most two rounds in memory. */
 const ROUND_PARTS = 1_000;
-/** The first wait for the confirm of the final job, which is shorter than a promotion. Each further one is twice as long, for busy clients. */
-const FINAL_WAIT_MS = 1_000;
 
 type KnownState = Pick<MessageState, 'state' | 'time' | 'trackedSince' | 'isCancelled'>;
 
@@ -78,6 +76,8 @@ export interface ParentCalls {
 export class BatchPublisher {
   readonly #parent: ParentCalls;
   readonly #parts: PartQueue;
+  /** Returns a signal that keeps a publish to `#parts` from any stream that is opened later. */
+  readonly #untilNextStream: () => AbortSignal;
   readonly #headers: Readonly<Record<string, Value>>;
   /** Where this attempt has begun. */
   readonly #resumed: SavedBatch;
@@ -87,10 +87,11 @@ export class BatchPublisher {
   /** A time of the cluster before all publishes of this attempt. */
   #beganMs = 0;
 
-  constructor(parent: ParentCalls, parts: PartQueue) {
+  constructor(parent: ParentCalls, parts: PartQueue, untilNextStream: () => AbortSignal) {
     const { id, saved, rootId } = parent;
     this.#parent = parent;
     this.#parts = parts;
+    this.#untilNextStream = untilNextStream;
     this.#resumed =
       saved?.parent === id ? saved : { parent: id, id: parent.newBatchId(), count: 0, sent: 0, sentMs: 0 };
     this.#state = this.#resumed;
@@ -153,6 +154,7 @@ export class BatchPublisher {
       sentMs: this.#state.count < sentBefore ? beforeMs : this.#beganMs,
     };
     const count = kind === 'whole' ? end - 1 : end;
+    const signal = this.#untilNextStream();
     await Promise.all([
       this.#parent.save({ ...this.#state, ...doubt }),
       this.#parent.record(kind, { queue: this.#parts.queue.name, id, total: kind === 'whole' ? count : doubt.sent }),
@@ -161,7 +163,7 @@ export class BatchPublisher {
     this.#state = { ...this.#state, ...doubt };
     const earlier = this.#confirmed;
     const publishes = unsent.map(job =>
-      kind === 'whole' ? this.#publishFinal(job) : this.#parts.publish(job.data, job.options),
+      kind === 'whole' ? this.#publishFinal(job, signal) : this.#parts.publish(job.data, job.options),
     );
     this.#confirmed = Promise.allSettled([earlier, ...publishes]).then(outcomes => {
       const failure = outcomes.find(outcome => outcome.status === 'rejected');
@@ -173,15 +175,15 @@ export class BatchPublisher {
     await earlier;
   }
 
-  async #publishFinal(job: Outgoing, waitMs = FINAL_WAIT_MS): Promise<void> {
-    const signal = AbortSignal.timeout(waitMs);
+  async #publishFinal(job: Outgoing, signal: AbortSignal): Promise<void> {
     try {
       await this.#parts.publish(job.data, { ...job.options, signal });
     } catch (error) {
       if (!signal.aborted) throw error;
       if ((await this.#parts.queue.status(job.options.id)).state !== 'unknown') return;
+      const next = this.#untilNextStream();
       await this.#parent.save(this.#state);
-      await this.#publishFinal(job, 2 * waitMs);
+      await this.#publishFinal(job, next);
     }
   }
 

@@ -43,6 +43,7 @@ interface QueueRules {
   readonly schema: Schema<unknown, unknown> | undefined;
   /** `isFresh`: asks the cluster for them. */
   readArguments(isFresh: boolean): Promise<EffectiveArguments>;
+  untilNextStream(): AbortSignal;
 }
 
 /** What a batch must know of each job queue of this process, and applications need not. */
@@ -62,9 +63,7 @@ export function unfitForBatches(effective: EffectiveArguments): string | undefin
 }
 
 /** No part may run if the final job, which has this data, cannot follow. */
-async function checkQueue(parts: PartQueue, data: unknown): Promise<void> {
-  const rules = rulesOfQueues.get(parts);
-  if (rules === undefined) return refuse('the queue of a batch', 'a job queue, as warren.jobs returns it', parts);
+async function checkQueue(parts: PartQueue, rules: QueueRules, data: unknown): Promise<void> {
   const json = jsonOfData(data);
   const why = unfitForBatches(await rules.readArguments(false)) && unfitForBatches(await rules.readArguments(true));
   if (why !== undefined) throw invalid(`queue '${parts.queue.name}' takes no batches: ${why}`);
@@ -98,8 +97,10 @@ export async function publishBatch(
     throw new PermanentError(
       'a part cannot have a batch, because its own final job would not wait for it: add the items to the outer batch, or begin their batch in its final job',
     );
-  await checkQueue(parts, data);
-  await new BatchPublisher(callsOf(parent, parent.id), parts).publish(items, name, data);
+  const rules = rulesOfQueues.get(parts);
+  if (rules === undefined) return refuse('the queue of a batch', 'a job queue, as warren.jobs returns it', parts);
+  await checkQueue(parts, rules, data);
+  await new BatchPublisher(callsOf(parent, parent.id), parts, rules.untilNextStream).publish(items, name, data);
 }
 
 function callsOf({ broker: { link, questions }, queue, message }: Parent, id: string): ParentCalls {

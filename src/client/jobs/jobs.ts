@@ -209,6 +209,7 @@ export class Jobs<Data = unknown, Result = unknown, Input = Data, Handled = AsJs
     this.#checked = new CheckedPublishes(broker.link, name);
     rulesOfQueues.set(this, {
       schema,
+      untilNextStream: () => broker.untilNextStream(),
       readArguments: async isFresh => {
         if (isFresh) this.#reading ??= this.#readArguments();
         await this.#reading;

@@ -179,7 +179,8 @@ async function openSite(run: Run, node: string, management: Management) {
       queue: { name: 'parts', status: mortal(part => status('parts', part)) },
       publish: mortal((data, options) => publish('parts', data, options!.id, options!.headers)),
     };
-    return new BatchPublisher(parent, parts).publish(orders.items(piece), 'final', piece).then(
+    const unbroken = new AbortController().signal;
+    return new BatchPublisher(parent, parts, () => unbroken).publish(orders.items(piece), 'final', piece).then(
       () => true,
       (error: Error) => {
         assert(/the database is down|was cancelled/.test(error.message), error.message);

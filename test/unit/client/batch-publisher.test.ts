@@ -1,7 +1,6 @@
-import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { BatchPublisher, type ParentCalls, type SavedBatch } from '../../../src/client/jobs/batch-publisher.ts';
+import { BatchPublisher, type ParentCalls, type PartQueue, type SavedBatch } from '../../../src/client/jobs/batch-publisher.ts';
 
 const PARTS = 3_500;
 const ITEMS = Array.from({ length: PARTS }, (_, i) => i);
@@ -14,8 +13,15 @@ class Queues {
   recorded = 0;
   unconfirmedMax = 0;
   trackedSince = new Date(0);
-  /** What happens while the first publish of the final job waits for a node. */
-  outage: 'lost' | 'stored' | 'promotion' | undefined;
+  /** What happens to the first publish of the final job, or just after the save before it. The client is at the next node at once. */
+  outage: 'lost' | 'stored' | 'promotion' | 'promotion after the save' | undefined;
+  #stream = new AbortController();
+
+  #reconnect(): void {
+    this.outage = undefined;
+    this.#stream.abort();
+    this.#stream = new AbortController();
+  }
 
   #store(data: unknown, id: string): void {
     this.#ids.add(id);
@@ -46,22 +52,26 @@ class Queues {
       newBatchId: () => 'batch',
       save: state => (hasJob ? call(() => (this.#saved = state)) : Promise.reject(new Error('the job is lost'))),
       status: () => call(() => stateOf('running')),
-      record: (_, { total }) => call(() => (this.recorded = total)),
+      record: (kind, { total }) =>
+        call(() => {
+          this.recorded = total;
+          if (kind !== 'whole' || this.outage !== 'promotion after the save') return;
+          hasJob = false;
+          this.#reconnect();
+        }),
       cancel: () => Promise.reject(new Error('nobody has cancelled the parent')),
     };
-    const publisher = new BatchPublisher(parent, {
+    const parts: PartQueue = {
       queue: { name: 'parts', status: id => call(() => stateOf(this.#ids.has(id) ? 'done' : 'unknown')) },
       publish: async (data, options) => {
         const outage = data === 'final' && this.outage;
         if (outage) {
-          this.outage = undefined;
           hasJob = outage !== 'promotion';
-          // Without a signal, the client sends the job to the next node that it finds.
-          if (outage === 'stored' || options!.signal === undefined) this.#store(data, options!.id);
-          if (options!.signal === undefined) return;
-          await once(options!.signal, 'abort');
-          throw new Error('unconfirmed');
+          if (outage === 'stored') this.#store(data, options!.id);
+          this.#reconnect();
         }
+        // Otherwise, the client sends the job to the next node.
+        if (options!.signal?.aborted) throw new Error('unconfirmed');
         this.unconfirmedMax = Math.max(this.unconfirmedMax, ++unconfirmed);
         await call(() => {
           published++;
@@ -71,7 +81,8 @@ class Queues {
         for (let turn = 0; turn < 3; turn++) await nextTurn();
         unconfirmed--;
       },
-    });
+    };
+    const publisher = new BatchPublisher(parent, parts, () => this.#stream.signal);
     return Promise.race([publisher.publish(items, 'final', 'final'), death.promise]);
   }
 }
@@ -108,6 +119,7 @@ it.concurrent.for([
   ['lost', 'done', [1, 'final']],
   ['stored', 'done', [1, 'final']],
   ['promotion', 'the job is lost', [1]],
+  ['promotion after the save', 'the job is lost', [1]],
 ] as const)(
   'sends the final job once after an outage, but not to a promoted standby, which may lack the parts: %s',
   async ([outage, end, stored], { expect }) => {
