@@ -14,6 +14,7 @@ import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { attempt } from '../../lib/attempt.ts';
 import type { Clock } from '../../lib/clock.ts';
 import {
+  added,
   block,
   checked,
   decoded,
@@ -32,6 +33,7 @@ import { failed, succeeded } from '../../lib/result.ts';
 import { LISTED_RESULT_BYTES } from '../../message/dropped-result.ts';
 import { ResultMode } from '../../message/message-block.ts';
 import type { Command } from '../../queue/commands/command-table.ts';
+import { isGroupNumber, storedGroup } from '../../queue/commands/group-number.ts';
 import { REMEMBERED_MAX } from '../../queue/commands/limits.ts';
 import { storedCancellations, storedEnds } from '../../queue/commands/message-status.ts';
 import { type AskingDependencies, queryLeader } from './query-leader.ts';
@@ -47,13 +49,16 @@ const result = record({
   body: block(LISTED_RESULT_BYTES),
 });
 
+/** The group of the unfinished batch that needs the results of a page. These do not expire in the backup. */
+const neededBy = added(checked(storedGroup, isGroupNumber));
+
 /** The pages of a backup. The numbers are in its file. */
 const PAGES = new Variants({
   ends: [1, { areAttempts: flag, ends: storedEnds }],
-  results: [2, { results: list('u16', result, REMEMBERED_MAX) }],
+  results: [2, { results: list('u16', result, REMEMBERED_MAX), batch: neededBy }],
   marks: [3, { marks: storedCancellations }],
   /** The beginning of a result, and the size of its rest. The rest is incomplete if the result was deleted during the backup. */
-  largeResult: [4, { result, restBytes: checked(number('u32'), bytes => bytes <= STORED_BYTES_MAX) }],
+  largeResult: [4, { result, restBytes: checked(number('u32'), bytes => bytes <= STORED_BYTES_MAX), batch: neededBy }],
   resultPiece: [5, { piece: block() }],
 });
 type Page = ValueOf<typeof PAGES>;
@@ -75,7 +80,8 @@ export async function* readJobStates(deps: AskingDependencies, queue: QueueRecor
       if (ends.length > 0) yield bytesOf({ kind: 'ends', areAttempts: kind === 'attempts', ends });
       if (cancelled.length > 0) yield bytesOf({ kind: 'ends', areAttempts: false, ends: cancelled });
       const small = results.filter(({ rest }) => rest === undefined).map(decodedResult);
-      if (small.length > 0) yield bytesOf({ kind: 'results', results: small });
+      for (const [batch, some] of Map.groupBy(small, one => one.batch))
+        yield bytesOf({ kind: 'results', results: some, batch });
       for (const one of results) if (one.rest !== undefined) yield* readLargeResult(deps, queue, one, one.rest);
       from = next;
     }
@@ -88,7 +94,7 @@ async function* readLargeResult(
   start: KeyedResult,
   rest: ResultRest,
 ): AsyncGenerator<Result<Uint8Array>> {
-  yield bytesOf({ kind: 'largeResult', result: decodedResult(start), restBytes: rest.bytes });
+  yield bytesOf({ kind: 'largeResult', result: decodedResult(start), restBytes: rest.bytes, batch: start.batch });
   for await (const piece of piecesOfResult(deps, queue, rest, TRIES_MAX)) {
     if (piece.ok) yield bytesOf({ kind: 'resultPiece', piece: piece.value });
     else if (piece.error.code !== 'no-queue') yield piece;
@@ -111,7 +117,13 @@ const INVALID = 'the request does not contain valid job states';
 export class JobStateStorer {
   readonly #deps: StoringDependencies;
   /** The large result whose pieces are arriving. */
-  #large: { readonly result: ValueOf<typeof result>; readonly pieces: Uint8Array[]; leftBytes: number } | undefined;
+  #large:
+    | {
+        readonly start: Extract<Page, { readonly kind: 'largeResult' }>;
+        readonly pieces: Uint8Array[];
+        leftBytes: number;
+      }
+    | undefined;
 
   constructor(deps: StoringDependencies) {
     this.#deps = deps;
@@ -133,15 +145,17 @@ export class JobStateStorer {
     const large = this.#large;
     this.#large = undefined;
     if (page.kind === 'largeResult') {
-      this.#large = { result: page.result, pieces: [page.result.body], leftBytes: page.restBytes };
+      this.#large = { start: page, pieces: [page.result.body], leftBytes: page.restBytes };
       return succeeded(undefined);
     }
     if (page.kind !== 'resultPiece') return succeeded(page);
     if (large === undefined || page.piece.length > large.leftBytes) return invalid(INVALID);
     large.pieces.push(page.piece);
     large.leftBytes -= page.piece.length;
-    if (large.leftBytes === 0)
-      return succeeded({ kind: 'results', results: [{ ...large.result, body: Buffer.concat(large.pieces) }] });
+    if (large.leftBytes === 0) {
+      const results = [{ ...large.start.result, body: Buffer.concat(large.pieces) }];
+      return succeeded({ kind: 'results', results, batch: large.start.batch });
+    }
     this.#large = large;
     return succeeded(undefined);
   }
@@ -176,12 +190,14 @@ async function storePage(
     return outcome === undefined || outcome.kind === 'no-such-queue' ? { ok: true, value: undefined } : unanswered;
   }
   const nowMs = Math.floor(clock.wallMs());
+  const { batch } = page;
   const stored = await Promise.all(
     page.results
-      .filter(({ expiresAtMs }) => expiresAtMs > nowMs)
-      .map(({ key, expiresAtMs, ...given }) =>
-        storeResult(gateway, queue, key, { ...given, ttlMs: expiresAtMs - nowMs }, ResultMode.restored),
-      ),
+      .filter(({ expiresAtMs }) => expiresAtMs > nowMs || batch !== undefined)
+      .map(({ key, expiresAtMs, ...given }) => {
+        const ttlMs = batch === undefined ? expiresAtMs - nowMs : undefined;
+        return storeResult(gateway, queue, key, { ...given, ttlMs, batch }, ResultMode.restored);
+      }),
   );
   const isExpired = gateway.topology.isRemoved(queue.id);
   if (!isExpired && stored.some(one => one.ok && !one.value)) {

@@ -3,6 +3,7 @@ import { StoredIdentity } from '../../../src/broker/access/stored-users.ts';
 import { brokerErrorText } from '../../../src/broker/port/broker-error.ts';
 import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import { BARRIER_HEADER, BATCH_HEADER } from '../../../src/message/batch.ts';
+import { encodeProperties } from '../../../src/message/properties.ts';
 import { WANTED_MAX } from '../../../src/service-definitions/requests/redrive-request.ts';
 import { IN_FLIGHT_MAX } from '../../../src/services/redrive/queue-source.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
@@ -80,4 +81,32 @@ it('moves no job of a batch, because its final job would run without the parts t
     done: IN_FLIGHT_MAX,
     remarks: [expect.stringMatching(/^2 stay: .* batch/)],
   });
+});
+
+it('restores the results of an unfinished batch from a backup of any age, and keeps them', async () => {
+  const scene = await Scene.begin();
+  const { client, shell } = scene;
+  const { results, stored } = scene.watched.management;
+  const headers = table({ [BATCH_HEADER]: text('may') });
+  const sizes = { small: 1, large: 100_000, single: 1 };
+  const declare = () => scene.queue('parts', { 'x-group-header': text(BATCH_HEADER), 'x-track': text('2s') });
+  await declare();
+  for (const messageId of ['small', 'large'])
+    client.publish('parts', '', '', { headers: () => headers, properties: encodeProperties({ headers, messageId }) });
+  await shell.world.until('the confirms', () => client.unanswered === 0);
+  for (const [id, size] of Object.entries(sizes))
+    await scene.done(
+      results.write(scene.recordOf('parts'), id, { contentType: '', body: new Uint8Array(size) }, false),
+    );
+  const backup = await client.answer('the backup', Array.fromAsync(stored.readJobStates()));
+  await scene.done(client.session.deleteQueue({ name: 'parts', ifUnused: false, ifEmpty: false }));
+  await shell.world.run(3_000);
+
+  await declare();
+  const storer = stored.jobStateStorer();
+  for (const one of backup) await scene.done(storer.store('/', 'parts', (await scene.done(Promise.resolve(one))).page));
+  await scene.publish('parts', 1, { [BATCH_HEADER]: text('may'), [BARRIER_HEADER]: text('true') });
+  await shell.world.run(5_000);
+  const { found } = await scene.done(results.read(scene.recordOf('parts'), Object.keys(sizes)));
+  expect(found.map(({ index }) => index)).toEqual([0, 1]);
 });
