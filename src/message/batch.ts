@@ -18,6 +18,12 @@ export const PARENT_QUEUE_HEADER = 'x-warren-parent-queue';
 /** With `true`, a message waits until no earlier message of its group is in the queue, and later ones wait for it. */
 export const BARRIER_HEADER = 'x-group-barrier';
 
+/** The content type of the empty result of a part whose handler has returned nothing. Its state, which says so too, can be forgotten first. */
+export const NO_VALUE_TYPE = 'application/x-warren-undefined';
+
+/** Whether a job with these headers is a part, and not a final job. */
+export const isPart = (headers: object): boolean => BATCH_HEADER in headers && !(PARTS_HEADER in headers);
+
 /** The maximum number of parts of a batch. The parent fails at a further one. */
 export const PARTS_MAX = 10_000_000;
 

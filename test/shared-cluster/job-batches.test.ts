@@ -258,6 +258,27 @@ it.concurrent('yields the results of many parts in order, and throws at one that
   expect(cut!.slice(1_049, 1_052)).toEqual([1_049, 'NO_RESULT']);
 });
 
+it.concurrent('yields the results of parts whose states are forgotten, also of one without a result', async ({
+  expect,
+}) => {
+  const parents = await warren.jobs('weekend');
+  const parts = await warren.jobs('weekend-parts', { batches: true, track: '1s' });
+  const [monday, final] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
+  const ids: string[] = [];
+  parents.work((_, job) => job.batch(parts, range(3), { name: 'send' }));
+  parts.work(async (part, job) => {
+    if (job.name === 'send') return final.resolve(Array.fromAsync(job.partResults()));
+    if (part === 2) await monday.promise;
+    ids.push(job.id!);
+    return part === 1 ? undefined : part;
+  });
+  await parents.publish({});
+  await expect.poll(() => ids).toHaveLength(2);
+  await expect.poll(() => parts.job(ids[1]!).status()).toMatchObject({ state: 'unknown' });
+  monday.resolve();
+  expect(await final.promise).toEqual([0, undefined, 2]);
+});
+
 it.concurrent('publishes no part if the final job does not match the schema', async ({ expect }) => {
   const validate = (value: unknown) => (typeof value === 'number' ? { value } : { issues: [{ message: 'no number' }] });
   const parents = await warren.jobs('typed', { attempts: 1 });

@@ -1,6 +1,7 @@
 import type { Delivery } from '../../gen/warren/v1/broker_pb.ts';
 import type { Message as WireMessage } from '../../gen/warren/v1/message_pb.ts';
 import { printable } from '../../lib/printable.ts';
+import { NO_VALUE_TYPE } from '../../message/batch.ts';
 import { droppedResult, oversizedResult } from '../../message/dropped-result.ts';
 import { RUN_HEADER } from '../../message/job-key.ts';
 import { PROGRESS, Progress } from '../job-state/progress.ts';
@@ -338,6 +339,12 @@ export class Message {
 
 /** An acknowledgement without the result, which tells why. */
 export const withoutResult = (why: string): Settled => ({ ...ACKNOWLEDGED, reason: reasonOf(droppedResult(why)) });
+
+/** The acknowledgement of a part of a batch that has no result. */
+export const withoutValue = (): Settled => ({
+  ...ACKNOWLEDGED,
+  result: Object.assign(messageWith('the result', ''), { contentType: NO_VALUE_TYPE }),
+});
 
 /** An acknowledgement with the result, if that can be stored. An error would repeat a job that has done its work. */
 export function acknowledgement(value: unknown, { holder }: Hold): Settled {

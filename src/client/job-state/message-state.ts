@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { JobAction, type JobResult, type JobState } from '../../gen/warren/v1/broker_pb.ts';
 import { printable } from '../../lib/printable.ts';
+import { NO_VALUE_TYPE } from '../../message/batch.ts';
 import { reportsDroppedResult } from '../../message/dropped-result.ts';
 import { successorIn } from '../../message/job-key.ts';
 import { type Link, pathOf } from '../link/link.ts';
@@ -175,6 +176,7 @@ export async function messageResult(
 
 /** JSON is parsed, and text is returned as it is. Bytes are copied, because the response has the results of other jobs, too. */
 export function parsedResult({ body, contentType }: Pick<JobResult, 'body' | 'contentType'>): unknown {
+  if (contentType === NO_VALUE_TYPE) return undefined;
   const bytes = Buffer.from(body);
   const isJson = contentType.replace(/;.*/s, '').trim().toLowerCase() === JSON_TYPE;
   if (isUtf8(bytes)) return isJson ? parseJson(bytes.toString()) : bytes.toString();

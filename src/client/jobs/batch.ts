@@ -1,6 +1,6 @@
 /** The calls of applications for batches: `Job.batch`, `Job.partResults` and `JobHandle.batch`. */
 import { randomUUID } from 'node:crypto';
-import { BATCH_HEADER, isPartCount, PARTS_HEADER, partIdOf, recordIdOf } from '../../message/batch.ts';
+import { BATCH_HEADER, isPart, isPartCount, PARTS_HEADER, partIdOf, recordIdOf } from '../../message/batch.ts';
 import { Message } from '../consuming/message.ts';
 import { cancelMessage, messageResult, messageState, parsedResult } from '../job-state/message-state.ts';
 import { type Link, pathOf } from '../link/link.ts';
@@ -92,8 +92,7 @@ export async function publishBatch(
   if (typeof items === 'string' || !(Symbol.iterator in Object(items) || Symbol.asyncIterator in Object(items)))
     refuse('the items', 'an array, a generator or a stream', items);
   if (parent.id === undefined) throw new PermanentError('a job without an id cannot have a batch');
-  const { headers } = parent.message;
-  if (BATCH_HEADER in headers && !(PARTS_HEADER in headers))
+  if (isPart(parent.message.headers))
     throw new PermanentError(
       'a part cannot have a batch, because its own final job would not wait for it: add the items to the outer batch, or begin their batch in its final job',
     );
@@ -132,7 +131,7 @@ export async function* partResults({ broker, queue, message }: Parent): AsyncGen
     const stored = new Map(results.map(result => [result.id, result]));
     const values = ids.slice(0, read).map(async part => {
       const result = stored.get(part);
-      // Only the state of the part distinguishes a handler that has returned nothing from a result that is gone.
+      // The state of the part says why its result is gone, or that a worker without this client has given none.
       if (result === undefined) return messageResult(broker.questions, queue, part);
       const body = Buffer.from(result.payload, result.payload_encoding === 'base64' ? 'base64' : 'utf8');
       return parsedResult({ body, contentType: result.content_type ?? '' });

@@ -75,7 +75,7 @@ export interface Job {
   ): Promise<void>;
   /**
    * In the final job of a batch, yields the result of each part, in the order of the items. It throws `NO_RESULT` at a part that was
-   * cancelled or deleted, or whose result is older than the queue's `track`.
+   * cancelled or deleted, or whose result is gone. The results do not expire before the final job has ended.
    */
   partResults<Result = unknown>(): AsyncIterable<AsJson<Result>>;
 }

@@ -1,6 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { BatchPublisher, type ParentCalls, type PartQueue, type SavedBatch } from '../../../src/client/jobs/batch-publisher.ts';
+import {
+  BatchPublisher,
+  type ParentCalls,
+  type PartQueue,
+  type SavedBatch,
+} from '../../../src/client/jobs/batch-publisher.ts';
 
 const PARTS = 3_500;
 const ITEMS = Array.from({ length: PARTS }, (_, i) => i);
