@@ -45,25 +45,30 @@ export const replacedBy = (jobId: string): string => REPLACED_BY + jobId;
 export const successorIn = (reason: string | undefined): string | undefined =>
   reason?.startsWith(REPLACED_BY) ? reason.slice(REPLACED_BY.length) : undefined;
 
-/** The id of the record whose reason is the publish time of a job with `keepLast`. */
+/** The id of the record of a job with `keepLast`. Its reason is the job's publish time, and its own time is the job's first arrival. */
 export const publishTimeIdOf = (jobId: string): string => `x-warren-published:${jobId}`;
 
 /** The last job that a queue has had with a key. */
 export interface LastJob {
   readonly id: string;
   readonly isInQueue: boolean;
-  /** Undefined: the job has no `keepLast`, or the queue has forgotten the time. It then counts as newer. */
-  readonly publishedMs: number | undefined;
+  /** Undefined: the job has no `keepLast`, or the queue has forgotten its record. It then counts as newer. */
+  readonly times: { readonly publishedMs: number; readonly arrivedMs: number } | undefined;
 }
 
 /** A job with `keepLast` that an operator brings to a queue. */
 export interface ReturningJob {
   readonly id: string;
   readonly publishedMs: number;
-  /** Whether it has left this queue before. The last job has then arrived after it, whatever the clocks of their nodes say. */
-  readonly hasEnded: boolean;
+  /** Shard time of its first arrival in this queue. 0: the queue remembers only its end. Infinity: the queue does not know it. */
+  readonly arrivedMs: number;
 }
 
-/** Whether the job must stay out, because it is there already, or its data would overwrite newer data. */
-export const isSuperseded = ({ id, publishedMs, hasEnded }: ReturningJob, last: LastJob): boolean =>
-  last.id === id ? last.isInQueue : hasEnded || (last.publishedMs ?? Number.POSITIVE_INFINITY) > publishedMs;
+/**
+ * Whether the job must stay out, because it is there already, or its data would overwrite newer data. A job that has arrived later is newer,
+ * whatever the clocks of the publishers' nodes say.
+ */
+export const isSuperseded = (job: ReturningJob, { id, isInQueue, times }: LastJob): boolean =>
+  id === job.id
+    ? isInQueue
+    : times === undefined || times.arrivedMs > job.arrivedMs || times.publishedMs > job.publishedMs;

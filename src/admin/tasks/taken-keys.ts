@@ -17,24 +17,37 @@ export interface KeyedArrival {
 /** The number of keys that are looked up at the same time. */
 const TOGETHER = 100;
 
-async function lastJobWith(
+/** What the queue knows of the job with this id. */
+async function knownJob(
   gateway: StatesGateway,
-  { target, key }: KeyedArrival,
-): Promise<Result<LastJob | undefined>> {
-  const statesOf = (id: string) => messageStates(gateway, [target], id, false);
-  const byKey = await statesOf(key);
-  if (!byKey.ok) return byKey;
-  const id = byKey.value.keyedJobIds?.get(target.name);
-  // Before version 78, the key of a job was its id.
-  if (id === undefined)
-    return succeeded(
-      byKey.value.found.some(isLiving) ? { id: key, isInQueue: true, publishedMs: undefined } : undefined,
-    );
+  queue: QueueRecord,
+  id: string,
+): Promise<Result<LastJob & { readonly hasState: boolean }>> {
+  const statesOf = (asked: string) => messageStates(gateway, [queue], asked, false);
   const [states, time] = await Promise.all([statesOf(id), statesOf(publishTimeIdOf(id))]);
   if (!states.ok) return states;
   if (!time.ok) return time;
   const [record] = time.value.found;
-  return succeeded({ id, isInQueue: states.value.found.some(isLiving), publishedMs: record && Number(record.reason) });
+  const times = record && { publishedMs: Number(record.reason), arrivedMs: record.atMs };
+  return succeeded({
+    id,
+    isInQueue: states.value.found.some(isLiving),
+    hasState: states.value.found.length > 0,
+    times,
+  });
+}
+
+async function lastJobWith(
+  gateway: StatesGateway,
+  { target, key }: KeyedArrival,
+): Promise<Result<LastJob | undefined>> {
+  const byKey = await messageStates(gateway, [target], key, false);
+  if (!byKey.ok) return byKey;
+  const id = byKey.value.keyedJobIds?.get(target.name);
+  // Before version 78, the key of a job was its id.
+  if (id === undefined)
+    return succeeded(byKey.value.found.some(isLiving) ? { id: key, isInQueue: true, times: undefined } : undefined);
+  return knownJob(gateway, target, id);
 }
 
 /** Returns those of the arrivals with one key that their queue would leave out. */
@@ -46,13 +59,16 @@ async function leftOut(gateway: StatesGateway, arrivals: readonly KeyedArrival[]
   for (const arrival of arrivals) {
     const { target, id, publishedMs } = arrival;
     let isLeft = last?.isInQueue === true;
-    if (last !== undefined && publishedMs !== undefined) {
-      const states = await messageStates(gateway, [target], id, false);
-      if (!states.ok) return states;
-      isLeft = isSuperseded({ id, publishedMs, hasEnded: states.value.found.length > 0 }, last);
+    let times: LastJob['times'];
+    if (publishedMs !== undefined) {
+      const own = await knownJob(gateway, target, id);
+      if (!own.ok) return own;
+      times = own.value.times ?? { publishedMs, arrivedMs: Number.POSITIVE_INFINITY };
+      const arrivedMs = own.value.hasState && own.value.times === undefined ? 0 : times.arrivedMs;
+      isLeft = last !== undefined && isSuperseded({ id, publishedMs, arrivedMs }, last);
     }
     if (isLeft) left.push(arrival);
-    else last = { id, isInQueue: true, publishedMs };
+    else last = { id, isInQueue: true, times };
   }
   return succeeded(left);
 }

@@ -1,5 +1,5 @@
 import { type Digest, digestOf } from '../../../lib/digest.ts';
-import { isSuperseded, publishTimeIdOf } from '../../../message/job-key.ts';
+import { isSuperseded, type LastJob, publishTimeIdOf } from '../../../message/job-key.ts';
 import { type JobAlias, trackedDigestIn } from '../../../message/message-block.ts';
 import { hasJobIds } from '../../commands/queue-config.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
@@ -66,7 +66,7 @@ export function recordAliases(state: ShardState, queue: QueueState, position: nu
   if (replayOf !== undefined) addAlias(state, queue, 'replay', replayOf);
   if (key === undefined) return;
   const { publishedMs } = state.arriving;
-  if (publishedMs > 0 && keepsLastJob(state, queue))
+  if (publishedMs > 0 && keepsLastJob(state, queue) && timesOf(state, queue, key.jobId) === undefined)
     addRecord(state, queue, digestOf(publishTimeIdOf(key.jobId)), `${publishedMs}`);
   const { messages, tracking } = queue;
   const earlier = tracking!.keys.find(key.digest);
@@ -150,10 +150,15 @@ function hasNewerJob(state: ShardState, queue: QueueState): boolean {
   const holder = keyHolder(state, queue);
   const id = holder ?? findAlias(state, queue, 'key', key!.digest)?.jobId;
   if (id === undefined) return false;
-  const time = findRecord(state, queue, digestOf(publishTimeIdOf(id)));
-  const last = { id, isInQueue: holder !== undefined, publishedMs: time && Number(time.text) };
   const hasEnded = queue.tracking!.ends.knows(digestOf(key!.jobId), state.timeMs, queue.config.track!);
-  return isSuperseded({ id: key!.jobId, publishedMs, hasEnded }, last);
+  const arrivedMs = timesOf(state, queue, key!.jobId)?.arrivedMs ?? (hasEnded ? 0 : Number.POSITIVE_INFINITY);
+  const last = { id, isInQueue: holder !== undefined, times: timesOf(state, queue, id) };
+  return isSuperseded({ id: key!.jobId, publishedMs, arrivedMs }, last);
+}
+
+function timesOf(state: ShardState, queue: QueueState, jobId: string): LastJob['times'] {
+  const record = findRecord(state, queue, digestOf(publishTimeIdOf(jobId)));
+  return record && { publishedMs: Number(record.text), arrivedMs: record.atMs };
 }
 
 /** The id of the last job whose key has this digest. Undefined: there is none, or a job with that id is in the queue or has ended later. */

@@ -154,6 +154,20 @@ describe.each([false, true])('keepLast (restored after each step: %s)', isRestor
     expect(run(redriven('newer', 40))).toEqual(['newer']);
   });
 
+  it.each([false, true])('takes back a newer job that has left before the older one (which is back: %s)', isBack => {
+    const { run, later } = jobQueue(isRestored);
+    run(consume(1), last('old', { publishedMs: 10 }));
+    run(last('new', { publishedMs: 20, ttlMs: 5_000 }));
+    later(6_000);
+    run(end(Settlement.discard, 1));
+    if (isBack) {
+      expect(run(redriven('old', 10))).toEqual(['old']);
+      later(1_000);
+      run(end(Settlement.settle, 2));
+    }
+    expect(run(redriven('new', 20))).toEqual(['new']);
+  });
+
   it('runs the newer job last if the queue has forgotten both', () => {
     const { run, later } = afterFailures();
     later(2 * DAY.ms);
