@@ -90,6 +90,11 @@ export class JobQueueAccess {
     this.#gateway = gateway;
   }
 
+  /** Whether this is the name of a job queue, or of its `NAME.failed`. */
+  has(queue: string): boolean {
+    return jobQueueOf(this.#gateway, this.#user.vhost, queue) !== undefined;
+  }
+
   /** Checks a routing key for the default exchange. Called for each message; the same key again costs four comparisons. */
   key(key: string): BrokerError | undefined {
     this.#refresh();
@@ -148,12 +153,12 @@ export class JobQueueAccess {
 
   /** Checks a queue that the user binds. A job queue itself needs its write permission for that anyway. */
   boundQueue(queue: string): BrokerError | undefined {
-    return jobQueueOf(this.#gateway, this.#user.vhost, queue) === undefined ? this.target(queue) : undefined;
+    return this.has(queue) ? undefined : this.target(queue);
   }
 
   /** Checks an exchange that the user binds, or makes an alternate. */
-  boundExchange(exchange: string): BrokerError | undefined {
-    return exchange === DEFAULT_EXCHANGE ? undefined : this.deadLetterRoute({ exchange });
+  boundExchange(exchange: string | undefined): BrokerError | undefined {
+    return exchange === undefined || exchange === DEFAULT_EXCHANGE ? undefined : this.deadLetterRoute({ exchange });
   }
 
   /** For a redrive, whose messages name their own targets. Undefined while nothing is refused. */

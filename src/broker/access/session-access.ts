@@ -145,8 +145,11 @@ export class SessionAccess {
     const refused = this.exchange('configure', name);
     if (refused !== undefined || this.#topology.exchange(this.#scope.vhost, name) !== undefined) return refused;
     const alternate = textOf(request.arguments.get(ALTERNATE_EXCHANGE));
-    if (alternate === undefined) return undefined;
-    return this.exchange('read', name) ?? this.exchange('write', alternate) ?? this.jobQueues.boundExchange(alternate);
+    if (alternate !== undefined)
+      return (
+        this.exchange('read', name) ?? this.exchange('write', alternate) ?? this.jobQueues.boundExchange(alternate)
+      );
+    return this.jobQueues.boundExchange(this.#settings.policies.alternateExchange({ vhost: this.#scope.vhost, name }));
   }
 
   deleteExchange(exchange: string): BrokerError | undefined {
@@ -162,12 +165,18 @@ export class SessionAccess {
     if (request.exclusive && isClaimName(name)) return this.#refusal(described('queue', this.#scope.vhost, name));
     const refused = this.queue('configure', name);
     if (refused !== undefined || this.#topology.queue(this.#scope.vhost, name) !== undefined) return refused;
-    const deadLetter = textOf(request.arguments.get(DEAD_LETTER_EXCHANGE));
-    if (deadLetter === undefined) return undefined;
-    const forbidden = this.queue('read', name) ?? this.exchange('write', deadLetter);
-    if (forbidden !== undefined) return forbidden;
-    // A policy may add the routing key.
+    const named = textOf(request.arguments.get(DEAD_LETTER_EXCHANGE));
+    if (named !== undefined) {
+      const forbidden = this.queue('read', name) ?? this.exchange('write', named);
+      if (forbidden !== undefined) return forbidden;
+    } else if (request.name === '' || this.jobQueues.has(name)) {
+      // No message can wait for a generated name, and one for a job queue was checked with its routing key.
+      return undefined;
+    }
+    // A policy may set the exchange or the routing key.
     const effective = this.#settings.policies.argumentsOf({ ...request, vhost: this.#scope.vhost, name });
+    const deadLetter = textOf(effective.get(DEAD_LETTER_EXCHANGE));
+    if (deadLetter === undefined) return undefined;
     // Without a key, the messages that wait for this queue already have its name as their key.
     const routingKey = textOf(effective.get(DEAD_LETTER_KEY)) ?? (deadLetter === DEFAULT_EXCHANGE ? undefined : name);
     return this.jobQueues.deadLetterRoute({ exchange: deadLetter, routingKey });

@@ -177,7 +177,7 @@ export class Policies {
     return { ...(isForBatches(declared) ? ofBatchQueue(matched) : matched), holdsJobs: true };
   }
 
-  ofExchange({ vhost, name }: ExchangeRecord): Matched {
+  ofExchange({ vhost, name }: Pick<ExchangeRecord, 'vhost' | 'name'>): Matched {
     return this.#match(vhost, name, ({ applyTo }) => isForExchanges(applyTo));
   }
 
@@ -193,7 +193,7 @@ export class Policies {
   }
 
   /** The alternate exchange in the exchange's policies. */
-  alternateExchange(exchange: ExchangeRecord): string | undefined {
+  alternateExchange(exchange: Pick<ExchangeRecord, 'vhost' | 'name'>): string | undefined {
     const name = effectiveDefinition(this.ofExchange(exchange)).get(ALTERNATE_EXCHANGE)?.value;
     return typeof name === 'string' ? name : undefined;
   }

@@ -5,6 +5,7 @@ import { StoredIdentity } from '../../../../src/broker/access/stored-users.ts';
 import { redriveTarget } from '../../../../src/broker/operators/redrive-target.ts';
 import { JOB_SETTINGS } from '../../../../src/broker/policies/parameter-records.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { localManagement } from '../../../harness/broker/management.ts';
 import { table, text } from '../../../harness/broker/metadata.ts';
 import { begin, Client, gateway } from '../../../harness/broker/session-client.ts';
 
@@ -163,6 +164,56 @@ describe('dead letters that pass a named exchange', () => {
     const access = new SessionAccess({ identity: mailer.identity, vhost: '/' }, gateway);
     const request = { exchange: 'mails.x', queue: 'work.delay', routingKey: '', arguments: table({}) };
     expect([mailer.publish('work.delay', 'x'), access.bindQueue(request)]).toMatchObject([REFUSED, REFUSED]);
+  });
+
+  describe('by a policy', () => {
+    const flags = { passive: false, durable: true, autoDelete: false, internal: false, exclusive: false };
+    const plain = (name: string) => ({ ...flags, name, type: 'direct', arguments: table({}) });
+    const accessOf = ({ identity }: Client) => new SessionAccess({ identity, vhost: '/' }, gateway);
+    const setPolicy = ({ identity }: Client, pattern: string, definition: Record<string, string>) =>
+      localManagement({}, gateway).management.parameters.setPolicy(
+        'policy',
+        { vhost: '/', name: 'routes' },
+        { pattern, definition },
+        { isAdministrator: false, identity },
+      );
+    const TO_PAYMENTS = { 'dead-letter-exchange': '', 'dead-letter-routing-key': 'payments' };
+    const DEFINITIONS = [TO_PAYMENTS, { 'dead-letter-exchange': 'mails.y' }, { 'alternate-exchange': 'mails.y' }];
+
+    beforeEach(() => {
+      exchange('mails.y');
+      bind('mails.y', 'mails.old');
+    });
+
+    it.each(DEFINITIONS)('%j are refused when a user without the permission sets it', async definition => {
+      expect(await setPolicy(mailer, '^mails', definition)).toMatchObject({ error: REFUSED });
+      expect(await setPolicy(guest, '^mails', definition)).toMatchObject({ ok: true });
+    });
+
+    it.each(DEFINITIONS)(
+      '%j are refused for a declaration to which it applies, and at the publish',
+      async definition => {
+        await setPolicy(guest, '^mails.new', definition);
+        const isAlternate = 'alternate-exchange' in definition;
+        const declared = (client: Client, name: string) =>
+          accessOf(client)[isAlternate ? 'declareExchange' : 'declareQueue'](plain(name));
+        expect(declared(mailer, 'mails.new')).toMatchObject(REFUSED);
+        expect([declared(mailer, 'mails.other'), declared(guest, 'mails.new')]).toEqual([undefined, undefined]);
+        if (isAlternate) exchange('mails.new');
+        else await guest.declare('mails.new');
+        expect(declared(mailer, 'mails.new')).toBeUndefined();
+        expect(mailer.publish('mails.new', 'x', { exchange: isAlternate ? 'mails.new' : '' })).toMatchObject(REFUSED);
+      },
+    );
+
+    it('do not keep a user from declaring a job queue, or a queue with a generated name', async () => {
+      await setPolicy(guest, '', TO_PAYMENTS);
+      makeJobQueue('mails');
+      const patterns = { configure: '.', write: '', read: '.' };
+      gateway.access.apply({ kind: 'set-permissions', user: 'mailer', vhost: '/', ...patterns });
+      for (const name of ['', 'mails', 'mails.failed'])
+        expect(accessOf(mailer).declareQueue(plain(name))).toBeUndefined();
+    });
   });
 
   it('are followed through an alternate, a bound exchange and a cycle', async () => {
