@@ -1,13 +1,13 @@
 /**
- * The write permission for `amq.default` reaches every queue of a virtual host, and whoever reaches a job queue makes its workers run
- * something. So to reach a job queue through the default exchange, a user also needs the write permission for its name. All routes are decided
- * here:
+ * The write permission for `amq.default` covers every queue of a virtual host, but a message in a job queue makes its workers run code. So
+ * to reach a job queue through the default exchange, a user also needs the write permission for the queue's name. It is checked when the user:
  *
- * - a routing key or a reply address names the job queue;
- * - the user sets a dead-letter target that leads there;
- * - the user adds a binding or an alternate exchange that leads to such a target, because the user's messages may wait before it already;
- * - the user sends a message to a queue whose dead letters lead there, also through other exchanges. Nobody is logged in when a message
- *   expires, so this is checked when it enters. That also covers targets which were set before the job queue became one.
+ * - names the job queue in a routing key or a reply address;
+ * - sets a dead-letter target that leads to the job queue;
+ * - adds a binding, an alternate exchange, a queue or an exchange that leads to such a target, also through a policy, because the user's
+ *   earlier messages could take the new route when they expire;
+ * - publishes to a queue whose dead letters reach the job queue, directly or through other exchanges. The publisher is no longer known when
+ *   a message expires, so the check is made at the publish. This also covers targets that were set before the queue became a job queue.
  *
  * Before the cluster has version 78, nothing is refused, and the user is noted for `warren status` instead.
  */

@@ -53,7 +53,7 @@ export const failureOf = (how: 'retry' | 'reject', reason: string): Settled => (
   safeDefaults: true,
 });
 
-/** What a node has reported to a consumer with a lease about its queue. */
+/** The queue's rules for failed jobs, which the node sends to a consumer that has a lease. */
 export interface KnownRules {
   readonly rules: FailureRules | undefined;
   readonly maxAttempts: number | undefined;
