@@ -1,6 +1,6 @@
 import type { Actor } from '../../broker/audit/audit-trail.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { type JsonObject, type JsonValue, jsonText } from '../../broker/policies/json-value.ts';
+import { type JsonValue, jsonText } from '../../broker/policies/json-value.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid, noSuch } from '../../broker/port/broker-error.ts';
@@ -84,10 +84,9 @@ export abstract class AgreedWork {
     if (refused !== undefined) return refused;
     const before = this.find({ vhost, name });
     if (before?.value === parameter.value && this.isPausedByOperator({ vhost, name })) return DONE;
-    const fields = this.consentFields({ vhost, name });
     const set = await this.#change(parameter);
     const agreed = set.ok
-      ? await this.#change(isPaused ? this.#consent.pausing(parameter, fields) : this.consentTo(parameter, fields))
+      ? await this.#change(isPaused ? this.#consent.pausing(parameter) : this.consentTo(parameter))
       : set;
     return agreed.ok ? this.replaced(before) : agreed;
   }
@@ -106,7 +105,7 @@ export abstract class AgreedWork {
     if (parameter === undefined) return this.#notThere(place);
     const refused = this.refusalOf(parameter, setter);
     if (refused !== undefined) return refused;
-    const agreed = await this.#change(this.consentTo(parameter, this.consentFields(place)));
+    const agreed = await this.#change(this.consentTo(parameter));
     if (agreed.ok) this.#note('parameter.resumed', place);
     return agreed;
   }
@@ -117,7 +116,7 @@ export abstract class AgreedWork {
     const hasNeverRun = this.#work.gateway.parameters.get(this.#consent.key(place)) === undefined;
     if (hasNeverRun && this.#consent.worksWhilePaused(parameter)) return DONE;
     const wasAgreed = this.isAgreed(parameter);
-    const paused = await this.#change(this.#consent.pausing(parameter, this.consentFields(place)));
+    const paused = await this.#change(this.#consent.pausing(parameter));
     if (paused.ok && wasAgreed) this.#note('parameter.paused', place);
     return paused;
   }
@@ -161,13 +160,8 @@ export abstract class AgreedWork {
     );
   }
 
-  /** Further fields of the next consent or pause. Called before the definition changes. */
-  protected consentFields(_key: NameInVhost): JsonObject {
-    return {};
-  }
-
-  protected consentTo(parameter: Parameter, fields: JsonObject = {}): Parameter {
-    return this.#consent.to(parameter, this.#work.nowMs(), fields);
+  protected consentTo(parameter: Parameter): Parameter {
+    return this.#consent.to(parameter, this.#work.nowMs());
   }
 
   #change(parameter: Parameter): Promise<Result<void>> {
