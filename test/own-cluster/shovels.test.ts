@@ -3,9 +3,11 @@ import { SystemClock } from '../../src/lib/clock.ts';
 import type { FieldValue } from '../../src/message/field-table.ts';
 import { encodeProperties } from '../../src/message/properties.ts';
 import { parseAmqpAddress, type RemoteAddress } from '../../src/service-definitions/shovel/amqp-address.ts';
+import { definitionIn } from '../../src/service-definitions/shovel/own-queue.ts';
 import type { AmqpChannel } from '../../src/services/ends/amqp-channel.ts';
 import { reachAlone } from '../../src/services/ends/reach.ts';
-import type { PumpedMessage } from '../../src/services/pump/ends.ts';
+import { openRemoteSource } from '../../src/services/ends/remote-end.ts';
+import type { PumpedMessage, PumpSource, TakenMessage } from '../../src/services/pump/ends.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -297,6 +299,65 @@ async function openRaw(port: number, delivered: (message: PumpedMessage) => void
   if (!channel.ok) throw new Error(channel.error);
   return channel.value;
 }
+
+it('leaves its temporary queue after an upgrade, when its user may use the durable one and all messages are settled', async () => {
+  const api = new HttpTestClient(there.ports[0]!.management);
+  const permit = (pattern: string) =>
+    api.ask('PUT', '/api/permissions/%2F/upgraded', { configure: pattern, write: pattern, read: pattern });
+  await api.ask('PUT', '/api/users/upgraded', { password: 'upgraded', tags: '' });
+  await permit('^amq');
+  const from = { 'src-uri': uri.replace('guest:guest', 'upgraded:upgraded'), 'src-exchange': 'amq.direct' };
+  const value = { ...from, 'src-exchange-key': 'up', 'src-prefetch-count': 1, 'dest-uri': uri, 'dest-queue': 'up' };
+  const { source } = definitionIn(JSON.stringify(value))!;
+  let isUpgraded = false;
+  const own = { name: 'shovel-up', isStopped: () => false, isDeleted: () => false, mayBeTemporary: () => !isUpgraded };
+  const taken: TakenMessage[] = [];
+  const lost: string[] = [];
+  const listener = { taken: (one: TakenMessage) => void taken.push(one), lost: (why: string) => void lost.push(why) };
+  const reach = reachAlone({ clock: new SystemClock(), name: 'upgraded', version: '1' });
+  const open = async () =>
+    valueOrError(
+      await openRemoteSource(reach, source.addresses[0] as RemoteAddress, source, listener, false, own),
+    ) as PumpSource;
+  const publish = (payload: string) =>
+    api.ask('POST', '/api/exchanges/%2F/amq.direct/publish', {
+      routing_key: 'up',
+      properties: {},
+      payload,
+      payload_encoding: 'string',
+    });
+  const first = await open();
+  /** Makes ten checks, and returns the queues that are bound. */
+  const check = async (): Promise<string> => {
+    let bindings: readonly { routing_key: string; destination: string }[] = [];
+    for (let i = 0; i < 10 && lost.length === 0; i++) {
+      first.rebind!();
+      bindings = await api.get('/api/exchanges/%2F/amq.direct/bindings/source');
+    }
+    return bindings.flatMap(one => (one.routing_key === 'up' ? one.destination : [])).join();
+  };
+  first.start();
+  await publish('1');
+  isUpgraded = true;
+  expect(await check()).toMatch(/^amq.gen-[^,]+$/);
+  await publish('2');
+  await permit('^(amq|shovel-)');
+  await eventually('the new binding', async () => (await check()) === own.name);
+  await publish('3');
+  for (const i of [0, 1]) {
+    const { tag } = await eventually('a message', () => taken[i]);
+    await check();
+    expect(lost).toEqual([]);
+    first.settle(tag);
+  }
+  await eventually('the end of the source', () => check().then(() => lost.length > 0));
+  await publish('4');
+  const second = await open();
+  second.start();
+  for (const i of [2, 3]) second.settle((await eventually('a message', () => taken[i])).tag);
+  second.close();
+  expect(taken.map(({ body }) => Buffer.concat(body).toString())).toEqual(['1', '2', '3', '4']);
+});
 
 it('a message with every property and each type of header arrives byte for byte', async () => {
   const values: readonly FieldValue[] = [

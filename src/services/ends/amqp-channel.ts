@@ -95,13 +95,24 @@ export class AmqpChannel {
     });
   }
 
-  /** Sends a request on a channel of its own, so that a refusal does not close this one. */
-  async askAside(method: Method): Promise<void> {
-    if (this.#isOver || this.#isAsideBusy || !this.#carrier.hasRoom) return;
+  /**
+   * Sends requests one after the other on a channel of their own, so that a refusal does not close this one. Returns the first refusal, or the
+   * last reply. Undefined: nothing was sent.
+   */
+  async askAside(...methods: readonly Method[]): Promise<ChannelReply | undefined> {
+    if (this.#isOver || this.#isAsideBusy || !this.#carrier.hasRoom) return undefined;
     this.#isAsideBusy = true;
     const aside = await this.#carrier.openChannel({ ...this.#listener, ended: () => {} });
-    if (aside.ok) await aside.value.ask(method).then(() => aside.value.close());
+    let reply: ChannelReply | undefined;
+    if (aside.ok) {
+      for (const method of methods) {
+        reply = await aside.value.ask(method);
+        if (reply.name !== `${method.name}-ok`) break;
+      }
+      aside.value.close();
+    }
     this.#isAsideBusy = false;
+    return reply;
   }
 
   /** Another cluster of Warren is asked not to take back the messages that this side holds. RabbitMQ has no such request. */
