@@ -22,6 +22,9 @@ POLL = "celery.chord_unlock"
 REPLACED = "warren_replaced"
 # The header with the number of the task's life. Tasks from other publishers have none.
 LIFE = "warren_life"
+# The header of a next step with the first life of the task that began its workflow. With it, a queue recognises a step
+# that is published again, which must not undo a cancellation. Retries pass it on.
+SUBMISSION = "warren_submission"
 # The broker sets the first header when it begins a life, and the second if the next steps must be no duplicates either.
 RESTARTED = "x-restarted"
 REPEAT_STEPS = "x-repeat-steps"
@@ -67,11 +70,13 @@ def give_id(parent: Any, name: str, args: Any, task_id: Any, options: dict[str, 
         headers[REPLACED] = replaced
     number = options.get("retries") or 0
     is_retry = parent and number and task_id == parent.id
-    repeat = parent and header_of(parent, REPEAT_STEPS)
-    if repeat and not _is_step(parent, args[1]["options"].get("task_id") if name == POLL else task_id):
-        repeat = None
+    is_step = parent and _is_step(parent, args[1]["options"].get("task_id") if name == POLL else task_id)
+    repeat = is_step and header_of(parent, REPEAT_STEPS)
+    headers.pop(SUBMISSION, None)
     if repeat:
-        headers[REPEAT_STEPS] = repeat
+        headers |= {REPEAT_STEPS: repeat, SUBMISSION: _life_from(repeat)}
+    elif (is_step or is_retry) and (submission := header_of(parent, SUBMISSION) or header_of(parent, LIFE)):
+        headers[SUBMISSION] = submission
     headers[LIFE] = _life_of(parent) if is_retry else _life_from(repeat or uuid())
     if is_retry or repeat:
         number += headers[LIFE] * LIFE_UNIT
@@ -92,10 +97,9 @@ def prepare_ids(app: Celery) -> None:
         if task.app is app and "replace" not in vars(task):
             _count_replacements(task)
         request = task.request
-        if header_of(request, REPEAT_STEPS):
-            # Celery removes the next step from the chain before it publishes it.
-            steps = [request.id, request.chain, request.callbacks, task.name == POLL and request.args]
-            request.warren_steps = json.dumps(steps, default=str, skipkeys=True)
+        # Celery removes the next step from the chain before it publishes it.
+        steps = [request.id, request.chain, request.callbacks, task.name == POLL and request.args]
+        request.warren_steps = json.dumps(steps, default=str, skipkeys=True)
 
     signals.task_prerun.connect(before_task, weak=False)
 
