@@ -15,8 +15,8 @@ export type Answer =
 /** The record of the attempts at one job, and the answers to the next ones. */
 export class Account {
   begun = 0;
-  /** For each attempt, the submission or replay to which it belongs: Celery's number of the life, or the job's own id. */
-  readonly lives: string[] = [];
+  /** For each attempt, the mark of its message. Without Celery, that is the job's own id. */
+  readonly marks: string[] = [];
   /** The worker of the last attempt. */
   worker = '';
   /** The number of attempts that have run to their end. */
@@ -32,7 +32,7 @@ export class Account {
 /**
  * The service that all jobs call. A job sends its id and its worker's name, reads the answer, and sends another line when it has run to
  * its end. A call of `job.step` adds its name to the first line, and always succeeds. The id can be followed by `#` and the mark
- * of its message, and by `#` and its life. A replay sends the id of its original.
+ * of its message. A replay sends the id of its original.
  */
 export class Bank {
   readonly runs = new SecondRuns();
@@ -42,7 +42,7 @@ export class Bank {
     socket.on('error', () => {});
     lines.once('line', async line => {
       const [job, worker, step] = line.split(' ') as [string, string, string?];
-      const [id, message, life = ''] = job.split('#') as [string, string?, string?];
+      const [id, message] = job.split('#') as [string, string?];
       const end = this.runs.begin(id, worker, step, message);
       if (step !== undefined) {
         end('returned');
@@ -52,7 +52,7 @@ export class Bank {
       lines.once('line', () => end('returned')).once('close', end);
       const account = this.of(id);
       account.begun++;
-      account.lives.push(life);
+      account.marks.push(message ?? '');
       account.worker = worker;
       lines.once('line', () => account.ended++);
       const answer = account.answers.length > 1 ? account.answers.shift() : account.answers[0];

@@ -40,8 +40,6 @@ export class Course {
   #disturbances = 0;
   /** While a cancellation holds: the number of attempts that were delivered before it. */
   #deliveredMax: number | undefined;
-  /** The victim's lives that had an attempt before the cancellation. */
-  #cancelledLives = new Set<string>();
   #isOver = false;
   /** Whether the victim's worker may be trying to send a refused step. */
   #isSending = false;
@@ -253,24 +251,10 @@ export class Course {
     const states = await operator.states(this.#id, this.order.revokes ? 'GET' : 'DELETE');
     const mayBeOnItsWay = !isHeld && states.some(({ state }) => state === 'running');
     this.#deliveredMax = this.#account.begun + Number(mayBeOnItsWay) + Number(this.#isDisturbed);
-    this.#cancelledLives = new Set(this.#account.lives);
-  }
-
-  /**
-   * A step that runs again publishes the next one again. A cancellation has freed the id, so that copy is a newly published job, which
-   * only a revocation cancels ("Later messages with the id" in `docs/reference/job-state.md`).
-   */
-  #livesPublishedAgain(): string[] {
-    const { steps, victim, revokes } = this.order;
-    const sender = stepsBefore(this.order, steps.indexOf(victim)).at(-1);
-    if (sender === undefined || revokes) return [];
-    const copies = this.#world.bank.of(sender.id).ended - 1;
-    return [...new Set(this.#account.lives).difference(this.#cancelledLives)].slice(0, Math.max(0, copies));
   }
 
   #checkCancellation(): void {
-    const newLives = this.#livesPublishedAgain();
-    const begun = this.#account.lives.filter(life => !newLives.includes(life)).length;
+    const { begun } = this.#account;
     if (begun > (this.#deliveredMax ?? begun))
       this.#broken('cancel', `${begun} attempts, ${this.#deliveredMax} before`);
   }
@@ -305,7 +289,7 @@ export class Course {
   #lastId(id: string): string {
     const { setup, bank } = this.#world;
     const hasOwnId = setup === 'jobs' && this.order.next === 'replay';
-    return (hasOwnId && bank.of(id).lives.find(life => life !== id)) || id;
+    return (hasOwnId && bank.of(id).marks.find(mark => mark !== id)) || id;
   }
 
   async #end(): Promise<State | undefined> {

@@ -26,7 +26,7 @@ async function call(...words) {
 /** After the bank's success, only Warren's bookkeeping can fail. */
 async function pay(job, ownId, by) {
   const id = job.headers['x-replayed-from']?.id ?? ownId;
-  const { kind, seconds, value } = await call(`${id}#${ownId}#${ownId}`, by);
+  const { kind, seconds, value } = await call(`${id}#${ownId}`, by);
   await job.step('reserve', () => call(id, by, 'reserve'));
   if (kind === 'retry') throw new RetryError({ afterMs: seconds * 1_000 + 1 });
   if (kind === 'fail') throw new PermanentError('invalid IBAN');

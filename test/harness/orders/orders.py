@@ -73,8 +73,7 @@ def step(self, *given, expects=None, patience=None):
     assert expects is None or given == (VALUES[expects],), "the step has got another value"
     with socket.create_connection(("127.0.0.1", SETUP["bank"])) as bank:
         # A task that no Celery has published has no mark.
-        mark, life = self.request.get("mark", ""), self.request.get(warren_celery.ids.LIFE, "")
-        bank.sendall(f"{self.request.id}#{mark}#{life} {SETUP['name']}\n".encode())
+        bank.sendall(f"{self.request.id}#{self.request.get('mark', '')} {SETUP['name']}\n".encode())
         answer = json.loads(bank.makefile().readline())
         if answer["kind"] == "retry":
             raise self.retry(
