@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { StoredIdentity } from '../../../src/broker/access/stored-users.ts';
 import type { Publish } from '../../../src/broker/port/broker.ts';
 import { DEFAULT_VHOST as vhost } from '../../../src/broker/port/names.ts';
@@ -64,18 +64,13 @@ it('runs a step whose id was cancelled before it arrived', async () => {
   expect(await jobs.waiting()).toBe(1);
 });
 
-describe('a keepLast job that was moved away', () => {
+it.each([false, true])('moves a keepLast job back (replaced in the other queue: %s)', async isReplaced => {
   const last = (data: string) => ({ isKeyed: true, keepsLast: true, ownId: derivedUuid(data) });
-
-  it('comes back, also with data that has replaced it in the other queue', async () => {
-    const jobs = await jobQueues();
-    await jobs.publish('page', {}, last('old'));
-    await jobs.move('jobs', 'parked');
-    await jobs.move('parked', 'jobs');
-    expect(await jobs.waiting()).toBe(1);
-    await jobs.move('jobs', 'parked');
-    await jobs.publish('page', {}, last('new'), 'parked');
-    await jobs.move('parked', 'jobs');
-    expect(await jobs.waiting()).toBe(1);
-  });
+  const jobs = await jobQueues();
+  await jobs.publish('page', {}, last('old'));
+  await jobs.move('jobs', 'parked');
+  if (isReplaced) await jobs.publish('page', {}, last('new'), 'parked');
+  expect(await jobs.waiting()).toBe(0);
+  await jobs.move('parked', 'jobs');
+  expect(await jobs.waiting()).toBe(1);
 });
