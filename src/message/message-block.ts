@@ -112,7 +112,7 @@ export interface MessageOrigin {
  */
 export const TRACKED_ID = '';
 
-/** The `header` of the id that all copies of a workflow's step share, and no step of another submission (`rules/arriving/repeated-steps.ts`). */
+/** The `header` of the id that all copies of a workflow's step share, and no step of another submission (`queue/rules/arriving/repeated-steps.ts`). */
 export const STEP_ID = '\x05';
 
 export const trackedDigestIn = (ids: readonly PublishId[] | undefined): Digest | undefined =>
