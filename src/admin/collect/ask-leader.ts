@@ -14,7 +14,8 @@ import type { QueueId } from '../../lib/ids.ts';
 import { RESPONSES_OF_MOVED, RESPONSES_OF_PARTITIONS } from './ask-partitions.ts';
 
 /** `queue` is missing in queries about all queues of a shard. */
-export type Received<Name extends LeaderQuery> = RequestOf<Name> & Pick<Asked, 'isPart'> & { readonly queue: QueueId };
+export type Received<Name extends LeaderQuery> = RequestOf<Name> &
+  Partial<Pick<Asked, 'isPart' | 'home'>> & { readonly queue: QueueId };
 
 /** A shard whose messages can be read: on its leader, or in the data directory of a stopped node. */
 export type ShardData = Pick<ShardLeaderRole, 'machine' | 'bodies' | 'isServing'>;

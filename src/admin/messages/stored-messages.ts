@@ -20,6 +20,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
 import { failed } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';
 import { ownTimeOf, validTime } from '../../message/delivery-time.ts';
 import {
@@ -35,6 +36,7 @@ import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
 import { JobStateStorer, readJobStates } from './job-states.ts';
 import { type AskingDependencies, queryLeader } from './query-leader.ts';
+import type { ReadCursor } from './read-cursor.ts';
 import { type SingleQueue, SingleQueueRestore } from './single-queue-restore.ts';
 import {
   type BackupLocation,
@@ -67,13 +69,19 @@ export class BackupReader {
     this.#deps = deps;
   }
 
-  /** Reads all messages of a queue or an exchange, page by page. */
-  async *read(location: BackupLocation): AsyncGenerator<Result<readonly StoredPiece[]>> {
+  /** Whether `read` may get a cursor. */
+  get hasCursors(): boolean {
+    return false;
+  }
+
+  /** Reads the messages of a queue or an exchange, page by page: all, or those after the cursor, which it advances. */
+  async *read(location: BackupLocation, cursor?: ReadCursor): AsyncGenerator<Result<readonly StoredPiece[]>> {
     const found = this.queuesOf(location);
     const [one] = found.ok ? found.value : [];
     if (!found.ok) yield found;
-    else if (one && isStream(one.arguments)) yield* withOffsets(this.#deps, one, this.#readQueue(one));
-    else for (const queue of found.value.flatMap(separatePlaces)) yield* this.#readQueue(queue);
+    else if (one && isStream(one.arguments) && cursor?.isFirst !== false)
+      yield* withOffsets(this.#deps, one, this.#readQueue(one, cursor));
+    else for (const queue of found.value.flatMap(separatePlaces)) yield* this.#readQueue(queue, cursor);
   }
 
   /** Returns the ids that a queue uses for deduplication. */
@@ -126,23 +134,26 @@ export class BackupReader {
     return { ok: true, value: queries.shards().map(group => delayQueue(exchange.record, group)) };
   }
 
-  async *#readQueue(queue: QueueRecord): AsyncGenerator<Result<readonly StoredPiece[]>> {
-    const hasArrivals = isStream(queue.arguments);
-    let from: QueuePosition | undefined;
+  async *#readQueue(queue: QueueRecord, cursor?: ReadCursor): AsyncGenerator<Result<readonly StoredPiece[]>> {
+    const hasOffsets = isStream(queue.arguments);
+    const [offset, afterEntries] = hasOffsets ? [cursor?.start[queue.id], undefined] : [undefined, cursor?.start];
+    let from: QueuePosition | undefined = offset === undefined ? undefined : { priority: 0, position: offset };
     do {
-      const request = { from, countMax: COUNT, skip: 0, bytesMax: PIECE_BYTES, areNoted: true };
+      const request = { from, afterEntries, countMax: COUNT, skip: 0, bytesMax: PIECE_BYTES, areNoted: true };
       const page = await queryLeader(this.#deps, 'messages', queue, request, TRIES_MAX);
       if (!page.ok) {
         yield page;
         return;
       }
+      const last = page.value.rows.at(-1);
+      cursor?.advance(hasOffsets ? last && { [queue.id]: last.position + 1 } : page.value.lastEntries);
       const pieces: StoredPiece[] = [];
       for (const row of page.value.rows) {
         const hasHeader = seemsToNeedRelease(decodeMessageBlock(row.block).properties);
         pieces.push({
           ...pieceOf(row, row.block.length),
           needsRelease: hasHeader ? row.needsRelease : undefined,
-          arrivedAtMs: hasArrivals ? row.cameMs : undefined,
+          arrivedAtMs: hasOffsets ? row.cameMs : undefined,
         });
         if (row.block.length === row.length) continue;
         yield { ok: true, value: pieces.splice(0) };
@@ -200,6 +211,11 @@ export class StoredMessages extends BackupReader {
   constructor(deps: StoredMessagesDependencies) {
     super(deps);
     this.#deps = deps;
+  }
+
+  /** A node of an earlier release would ignore a cursor, and return all messages again. */
+  override get hasCursors(): boolean {
+    return this.#deps.gateway.version >= VERSIONS.v2_0_0;
   }
 
   /** Begins to restore the pages of `readJobStates`, before the messages of the backup. */

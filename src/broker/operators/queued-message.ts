@@ -49,8 +49,13 @@ export interface QueuedMessageRow extends QueuePosition {
 export const queuedStateOf = ({ isReady, restsUntilMs }: QueuedMessageRow): QueuedState =>
   isReady ? 'ready' : restsUntilMs === undefined ? 'unacked' : 'resting';
 
+/** A log entry for each priority of each partition of a queue. The leaders choose the keys. */
+export type LastEntries = Readonly<Record<string, number>>;
+
 export interface QueuedPage {
   readonly rows: readonly QueuedMessageRow[];
+  /** The newest entries of this page's messages, if the request has `afterEntries`. */
+  readonly lastEntries?: LastEntries | undefined;
   /** Undefined on the last page. */
   readonly next: QueuePosition | undefined;
 }
@@ -89,6 +94,8 @@ export interface PageRequest {
   readonly bytesMax: number;
   /** Whether to include notes. Releases without this feature include none. */
   readonly areNoted?: boolean;
+  /** Only messages that have arrived after these entries. Not for streams. */
+  readonly afterEntries?: LastEntries | undefined;
   /** Whether the stack traces of the failures are read, too. */
   readonly withStackTraces?: boolean;
 }

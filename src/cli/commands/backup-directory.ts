@@ -11,7 +11,8 @@ import { WrongInput } from '../../node/config/text-input.ts';
 import { readStoppedCluster, type StoppedCluster } from '../../node/store/stopped-cluster.ts';
 import { readDeadLetters, readMessages } from '../../protocols/grpc/admin/backup-calls.ts';
 import { writeBackup } from '../lib/backup-file.ts';
-import { checkReplaceable, type MessageLocation, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
+import type { MessageLocation } from '../lib/backup-passes.ts';
+import { checkReplaceable, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
 import { complain, EXIT_OK, EXIT_PARTLY } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
 

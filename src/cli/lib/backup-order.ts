@@ -1,5 +1,5 @@
 /**
- * A live backup reads one queue after another, and misses a message that leaves an unread queue for one that was read. So queues that
+ * One pass of a live backup misses a message that leaves an unread queue for one that was read (`backup-passes.ts`). So queues that
  * send dead letters come first, and `NAME.failed`, which is declared before its job queue, comes last.
  */
 import { queueOfFailed } from '../../message/failed-queue.ts';
@@ -20,7 +20,10 @@ const hasTarget = ({ arguments: own = {}, effective_policy_definition: policy = 
   'x-dead-letter-exchange' in own || 'dead-letter-exchange' in policy;
 
 /** Sorts the queues into the order of reading. */
-export function inBackupOrder(queues: readonly NamedQueue[], settings: readonly QueueWithSettings[]): NamedQueue[] {
+export function inBackupOrder<Queue extends NamedQueue>(
+  queues: readonly Queue[],
+  settings: readonly QueueWithSettings[],
+): Queue[] {
   const senders = new Set(settings.filter(hasTarget).map(keyOf));
   const rankOf = (queue: NamedQueue): number =>
     2 * Number(queueOfFailed(queue.name) !== undefined) + Number(!senders.has(keyOf(queue)));

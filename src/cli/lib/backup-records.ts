@@ -12,26 +12,26 @@ import { parseLongJson } from '../../lib/exact-json.ts';
 import { printable } from '../../lib/printable.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
 import { type AddRecord, isStream, type OpenBackup, withBackup } from './backup-file.ts';
+import { BackupPasses, type ListedLocation, type MessageLocation, type PassStep } from './backup-passes.ts';
 import { complain, inform, printLines } from './command.ts';
 import { type ShowProgress, withProgress } from './progress-line.ts';
 
-/** A location of messages: a queue, or an exchange that delays messages. */
-export interface MessageLocation {
-  readonly vhost: string;
-  readonly queue?: string;
-  readonly exchange?: string;
+export interface LocationRequest extends MessageLocation {
+  readonly withoutMessages?: true;
+  readonly onlyMessages?: true;
+  readonly cursor?: Uint8Array;
 }
 
-export type LocationRequest = MessageLocation & { readonly withoutMessages?: true; readonly onlyMessages?: true };
-
 type Page = Exclude<MessageInitShape<typeof StoreMessagesRequestSchema>, { $typeName: string }>;
-type PageOfLocation = Pick<Page, 'messages' | 'knownIds' | 'setByOperator'>;
+type PageOfLocation = Pick<Page, 'messages' | 'knownIds' | 'setByOperator'> & {
+  readonly cursor?: Uint8Array | undefined;
+};
 
 /** A running cluster, or a data directory. */
 export interface Source {
   readonly origin: Pick<BackupOrigin, 'clusterId' | 'isOfDirectory' | 'stateAtMs'>;
   /** Without exclusive queues, which end with their connections. */
-  locations(): Promise<readonly MessageLocation[]>;
+  locations(): Promise<readonly ListedLocation[]>;
   definitions(): AsyncIterable<{ readonly json: Uint8Array }> | Iterable<{ readonly json: Uint8Array }>;
   read(request: LocationRequest): AsyncIterable<PageOfLocation>;
   deadLettersAndJobStates(): AsyncIterable<MessageInitShape<typeof StoreMessagesRequestSchema>>;
@@ -79,7 +79,7 @@ export async function saveAll(source: Source, add: AddRecord, show: ShowProgress
   for await (const { json } of source.definitions()) await add('definitions', json);
   await save('saving the definitions', { origin });
   // A job that runs again after a restore publishes its next job again. An id that is newer than the first job would drop the next one.
-  for (const location of locations.filter(({ queue }) => queue !== undefined)) {
+  for (const { arrivals: _, ...location } of locations.filter(({ queue }) => queue !== undefined)) {
     for await (const { messages = [], knownIds, setByOperator } of source.read({
       ...location,
       withoutMessages: true,
@@ -88,16 +88,24 @@ export async function saveAll(source: Source, add: AddRecord, show: ShowProgress
       await save('saving ids', { ...location, ...(knownIds && { knownIds }), ...(setByOperator && { setByOperator }) });
     }
   }
-  for (const [index, location] of locations.entries()) {
-    const step = `saving queue ${index + 1} of ${locations.length}`;
-    show(`${step}: ${countText(count)} so far`);
-    for await (const { messages = [] } of source.read({ ...location, onlyMessages: true }))
-      if (messages.length > 0) await save(step, { ...location, messages });
-  }
-  // Dead letters and job states come last, because messages may be dead-lettered or done during the backup.
+  const passes = new BackupPasses(locations, () => source.locations());
+  const saveMessages = async (pass: Iterable<PassStep> | AsyncIterable<PassStep>): Promise<void> => {
+    for await (const { location, cursor, text, advance } of pass) {
+      show(`${text}: ${countText(count)} so far`);
+      for await (const page of source.read({ ...location, onlyMessages: true, cursor })) {
+        if (page.messages?.length) await save(text, { ...location, messages: page.messages });
+        if (page.cursor !== undefined) advance(page.cursor);
+      }
+    }
+  };
+  await saveMessages(passes.first());
+  await saveMessages(passes.further());
+  // Dead letters and job states come late, because messages may be dead-lettered or done during the backup.
   for await (const page of source.deadLettersAndJobStates()) {
     if (page.jobStates?.length !== 0) await save(page.jobStates ? 'saving job states' : 'saving dead letters', page);
   }
+  // A dead letter may have reached its target meanwhile, and a job that is saved as done may have published its next one.
+  await saveMessages(passes.further());
   return count;
 }
 

@@ -1,8 +1,10 @@
 import { create } from '@bufbuild/protobuf';
 import type { Management } from '../../../admin/management.ts';
+import { ReadCursor } from '../../../admin/messages/read-cursor.ts';
 import type { BackupReader } from '../../../admin/messages/stored-messages.ts';
 import type { OperatorCounts, SetByOperator, StoredPiece } from '../../../admin/messages/stored-piece.ts';
 import { setAgain } from '../../../admin/set-by-operator.ts';
+import { invalid } from '../../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import {
   type ReadDeadLettersRequest,
@@ -35,11 +37,16 @@ export async function* readMessages(source: BackupSource, request: ReadMessagesR
     yield { knownIds: ids.value };
   }
   if (withoutMessages) return;
-  for await (const page of stored.read({ vhost, queue, exchange })) {
+  const cursor = request.cursor && ReadCursor.decode(request.cursor);
+  if (request.cursor && !cursor) throw new RefusedCall(fromBrokerError(invalid('the cursor is not valid').error));
+  // Checked before the first page, because the upgrade can be finished meanwhile.
+  const isContinued = cursor !== undefined && (stored.hasCursors || !cursor.isFirst);
+  for await (const page of stored.read({ vhost, queue, exchange }, isContinued ? cursor : undefined)) {
     // Fails the call, because an incomplete backup must not look complete.
     if (!page.ok) throw new RefusedCall(fromBrokerError(page.error));
     yield { messages: page.value.map(storedMessage) };
   }
+  if (isContinued) yield { cursor: cursor.encode() };
 }
 
 export async function* readDeadLetters({ stored }: BackupSource, { withJobStates }: ReadDeadLettersRequest) {

@@ -1,0 +1,119 @@
+import { create, fromBinary } from '@bufbuild/protobuf';
+import { expect, it } from 'vitest';
+import { type LocationRequest, type Source, saveAll } from '../../../src/cli/lib/backup-records.ts';
+import {
+  ReadDeadLettersRequestSchema,
+  ReadMessagesRequestSchema,
+  StoreMessagesRequestSchema,
+} from '../../../src/gen/warren/v1/admin_pb.ts';
+import { utf8Decode } from '../../../src/lib/bytes.ts';
+import { decodeMessageBlock } from '../../../src/message/message-block.ts';
+import { encodeProperties } from '../../../src/message/properties.ts';
+import { readDeadLetters, readMessages } from '../../../src/protocols/grpc/admin/backup-calls.ts';
+import { int, table, text } from '../../harness/broker/metadata.ts';
+import { Scene } from './watched-scene.ts';
+
+/** Backs up these queues in this order. `between` runs before each read of messages. Returns the bodies of each queue. */
+async function backUp(scene: Scene, queues: readonly string[], between: (queue: string) => Promise<void>) {
+  const { management } = scene.watched;
+  const answer = <Page>(pages: AsyncIterable<Page>) => scene.client.answer('a call', Array.fromAsync(pages));
+  const source: Source = {
+    origin: { clusterId: '', isOfDirectory: false },
+    async locations() {
+      const rows = (await answer(management.queues())).flat();
+      return queues.map(queue => {
+        const { published = 0, deduplicated = 0 } = rows.find(({ record }) => record.name === queue)!.counts!;
+        return { vhost: '/', queue, arrivals: BigInt(published + deduplicated) };
+      });
+    },
+    definitions: () => [],
+    async *read(request: LocationRequest) {
+      if (request.onlyMessages) await between(request.queue!);
+      yield* await answer(readMessages(management, create(ReadMessagesRequestSchema, request)));
+    },
+    async *deadLettersAndJobStates() {
+      await between('dead letters');
+      yield* await answer(readDeadLetters(management, create(ReadDeadLettersRequestSchema)));
+    },
+  };
+  const saved: Record<string, string[]> = {};
+  const add = async (_kind: string, bytes: Uint8Array): Promise<void> => {
+    const { queue, messages } = fromBinary(StoreMessagesRequestSchema, bytes);
+    for (const { block } of messages)
+      saved[queue] = [...(saved[queue] ?? []), utf8Decode(decodeMessageBlock(block).body)];
+  };
+  await saveAll(source, add, () => {});
+  return saved;
+}
+
+async function publish(scene: Scene, queue: string, body: string, priority = 0, id = body): Promise<void> {
+  await scene.shell.world.until('it may publish', () => scene.client.connection.mayPublish);
+  const headers = table({ 'x-deduplication-header': text(id) });
+  scene.client.publish(queue, body, '', {
+    properties: encodeProperties({ headers, priority }),
+    headers: () => headers,
+  });
+  await scene.shell.world.until('the confirm', () => scene.client.unanswered === 0);
+}
+
+async function passOn(scene: Scene, from: string, to: string, priority = 0): Promise<void> {
+  await publish(scene, to, 'job', priority);
+  await scene.done(scene.client.session.purgeQueue(from));
+}
+
+it('saves a message that is passed on to a queue that was read, and no other one twice', async () => {
+  const scene = await Scene.begin();
+  const targets = {
+    priorities: { 'x-max-priority': int(9) },
+    parts: { 'x-parts': int(3) },
+    stream: { 'x-queue-type': text('stream') },
+    moved: {},
+    last: { 'x-message-deduplication': { type: 'boolean', value: true }, 'x-deduplication-keep': text('last') },
+  } as const;
+  const names = Object.keys(targets);
+  for (const [name, settings] of Object.entries(targets)) await scene.queue(name, settings);
+  await scene.queue('source');
+  await scene.shell.world.run(2_000);
+  for (const name of [...names, 'source']) for (const body of ['a', 'b']) await publish(scene, name, body);
+  const saved = await backUp(scene, [...names, 'source'], async queue => {
+    if (queue !== 'source') return;
+    await scene.move('moved');
+    await publish(scene, 'last', 'job', 0, 'a');
+    for (const name of names.slice(0, -1)) await passOn(scene, 'source', name, 5);
+  });
+  for (const bodies of Object.values(saved)) bodies.sort();
+  expect(saved).toEqual(Object.fromEntries(names.map(name => [name, ['a', 'b', 'job']])));
+});
+
+it('saves a message that escapes several passes, and ends although another queue always has arrivals', async () => {
+  const scene = await Scene.begin({ nodes: 1 });
+  for (const name of ['work', 'retry', 'busy']) await scene.queue(name);
+  await publish(scene, 'work', 'job');
+  let [hops, published] = [0, 0];
+  const saved = await backUp(scene, ['retry', 'work', 'busy'], async queue => {
+    const [from, to] = hops % 2 === 0 ? ['work', 'retry'] : ['retry', 'work'];
+    if (queue === 'busy') await publish(scene, 'busy', `${published++}`);
+    if (queue !== from || hops === 3) return;
+    hops++;
+    await passOn(scene, from, to);
+  });
+  expect(hops).toBe(3);
+  expect(saved).toEqual({ retry: ['job'], busy: Array.from({ length: published }, (_, i) => `${i}`) });
+});
+
+it('saves a dead letter that reaches its target before the dead letters are read', async () => {
+  const scene = await Scene.begin({ nodes: 1 });
+  const { client, shell } = scene;
+  const target = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('work') };
+  await scene.queue('work', { 'x-max-length': int(1), 'x-overflow': text('reject-publish') });
+  await scene.queue('retry', { ...target, 'x-message-ttl': int(10) });
+  await publish(scene, 'work', 'first');
+  await publish(scene, 'retry', 'job');
+  await shell.world.run(1_000);
+  const saved = await backUp(scene, ['retry', 'work'], async queue => {
+    if (queue !== 'dead letters') return;
+    await scene.done(client.session.purgeQueue('work'));
+    await shell.world.run(30_000);
+  });
+  expect(saved).toEqual({ work: ['first', 'job'] });
+});
