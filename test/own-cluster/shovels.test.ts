@@ -302,15 +302,17 @@ async function openRaw(port: number, delivered: (message: PumpedMessage) => void
 
 it('leaves its temporary queue after an upgrade, when its user may use the durable one and all messages are settled', async () => {
   const api = new HttpTestClient(there.ports[0]!.management);
-  const permit = (pattern: string) =>
-    api.ask('PUT', '/api/permissions/%2F/upgraded', { configure: pattern, write: pattern, read: pattern });
+  const permit = (pattern: string, more = {}) =>
+    api.ask('PUT', '/api/permissions/%2F/upgraded', { configure: pattern, write: pattern, read: pattern, ...more });
   await api.ask('PUT', '/api/users/upgraded', { password: 'upgraded', tags: '' });
   await permit('^amq');
   const from = { 'src-uri': uri.replace('guest:guest', 'upgraded:upgraded'), 'src-exchange': 'amq.direct' };
   const value = { ...from, 'src-exchange-key': 'up', 'src-prefetch-count': 1, 'dest-uri': uri, 'dest-queue': 'up' };
   const { source } = definitionIn(JSON.stringify(value))!;
   let isUpgraded = false;
-  const own = { name: 'shovel-up', isStopped: () => false, isDeleted: () => false, mayBeTemporary: () => !isUpgraded };
+  const never = () => false;
+  const states = { isStopped: never, isDeleted: never, keepsMessages: never, isUpgraded: () => isUpgraded };
+  const own = { name: 'shovel-up', mayBeTemporary: true, ...states };
   const taken: TakenMessage[] = [];
   const lost: string[] = [];
   const listener = { taken: (one: TakenMessage) => void taken.push(one), lost: (why: string) => void lost.push(why) };
@@ -339,6 +341,13 @@ it('leaves its temporary queue after an upgrade, when its user may use the durab
   first.start();
   await publish('1');
   isUpgraded = true;
+  for (const missing of ['configure', 'write', 'read']) {
+    await permit('^(amq|shovel-)', { [missing]: '^amq' });
+    const restarted = await open();
+    expect(restarted, missing).toMatchObject({ awaitedQueue: own.name });
+    restarted.close();
+  }
+  await eventually('the end of those queues', async () => /^amq.gen-[^,]+$/.test(await check()));
   expect(await check()).toMatch(/^amq.gen-[^,]+$/);
   await publish('2');
   await permit('^(amq|shovel-)');
@@ -353,6 +362,7 @@ it('leaves its temporary queue after an upgrade, when its user may use the durab
   await eventually('the end of the source', () => check().then(() => lost.length > 0));
   await publish('4');
   const second = await open();
+  expect(second.awaitedQueue).toBeUndefined();
   second.start();
   for (const i of [2, 3]) second.settle((await eventually('a message', () => taken[i])).tag);
   second.close();

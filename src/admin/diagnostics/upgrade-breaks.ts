@@ -12,7 +12,7 @@ import { hasJobIds, type QueueConfig } from '../../queue/commands/queue-config.t
 import { SCHEDULE, scheduleOf } from '../../service-definitions/schedule/definition.ts';
 import { zoneFault } from '../../service-definitions/schedule/due-times.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
-import { definitionIn, ownQueueOf, ownQueuesIn } from '../../service-definitions/shovel/own-queue.ts';
+import { definitionIn, ownQueueOf } from '../../service-definitions/shovel/own-queue.ts';
 import { turnsOf } from '../lists/loop-share.ts';
 import { routeOfRun } from '../parameters/schedule-administration.ts';
 
@@ -101,16 +101,8 @@ const PARAMETER_BREAKS: readonly Break<Parameter>[] = [
       if (shovel === undefined || ownQueueOf({ vhost, name }, shovel) === undefined) return false;
       return shovel.source.addresses.some(({ kind }) => kind !== 'local');
     },
-    text: 'a durable queue on the other broker collects messages while the shovel is paused; without it, the shovel misses all messages after its next restart',
+    text: 'a durable queue on the other broker collects messages while the shovel is paused',
     next: 'let the user in src-uri configure, write and read the queue shovel-NAME-… there, and monitor its length',
-  },
-  {
-    of: 'shovel',
-    affects: ({ vhost = '', name, component, value }, { topology }) =>
-      component === SHOVEL &&
-      ownQueuesIn({ vhost, name }, value).some(own => own.login && !topology.queue(own.vhost, own.name)),
-    text: 'a temporary queue no longer replaces the missing durable one, so the shovel misses all messages after its next restart',
-    next: 'let the user in src-uri configure, write and read the queue shovel-NAME-… or webhook-NAME-…, and run warren shovels resume',
   },
 ];
 

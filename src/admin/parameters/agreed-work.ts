@@ -1,6 +1,6 @@
 import type { Actor } from '../../broker/audit/audit-trail.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { type JsonValue, jsonText } from '../../broker/policies/json-value.ts';
+import { type JsonObject, type JsonValue, jsonText } from '../../broker/policies/json-value.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid, noSuch } from '../../broker/port/broker-error.ts';
@@ -84,9 +84,10 @@ export abstract class AgreedWork {
     if (refused !== undefined) return refused;
     const before = this.find({ vhost, name });
     if (before?.value === parameter.value && this.isPausedByOperator({ vhost, name })) return DONE;
+    const fields = this.consentFields({ vhost, name });
     const set = await this.#change(parameter);
     const agreed = set.ok
-      ? await this.#change(isPaused ? this.#consent.pausing(parameter) : this.consentTo(parameter))
+      ? await this.#change(isPaused ? this.#consent.pausing(parameter, fields) : this.consentTo(parameter, fields))
       : set;
     return agreed.ok ? this.replaced(before) : agreed;
   }
@@ -105,7 +106,7 @@ export abstract class AgreedWork {
     if (parameter === undefined) return this.#notThere(place);
     const refused = this.refusalOf(parameter, setter);
     if (refused !== undefined) return refused;
-    const agreed = await this.#change(this.consentTo(parameter));
+    const agreed = await this.#change(this.consentTo(parameter, this.consentFields(place)));
     if (agreed.ok) this.#note('parameter.resumed', place);
     return agreed;
   }
@@ -116,7 +117,7 @@ export abstract class AgreedWork {
     const hasNeverRun = this.#work.gateway.parameters.get(this.#consent.key(place)) === undefined;
     if (hasNeverRun && this.#consent.worksWhilePaused(parameter)) return DONE;
     const wasAgreed = this.isAgreed(parameter);
-    const paused = await this.#change(this.#consent.pausing(parameter));
+    const paused = await this.#change(this.#consent.pausing(parameter, this.consentFields(place)));
     if (paused.ok && wasAgreed) this.#note('parameter.paused', place);
     return paused;
   }
@@ -160,8 +161,13 @@ export abstract class AgreedWork {
     );
   }
 
-  protected consentTo(parameter: Parameter): Parameter {
-    return this.#consent.to(parameter, this.#work.nowMs());
+  /** Further fields of the next consent or pause. Called before the definition changes. */
+  protected consentFields(_key: NameInVhost): JsonObject {
+    return {};
+  }
+
+  protected consentTo(parameter: Parameter, fields: JsonObject = {}): Parameter {
+    return this.#consent.to(parameter, this.#work.nowMs(), fields);
   }
 
   #change(parameter: Parameter): Promise<Result<void>> {

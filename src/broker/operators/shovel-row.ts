@@ -82,6 +82,8 @@ export interface ShovelRow {
   readonly dropped?: number;
   /** The first routing keys of the unroutable messages that the shovel holds, and the number of all such keys. */
   readonly unroutable?: { readonly keys: readonly string[]; readonly keyCount: number } | undefined;
+  /** The name of the shovel's durable queue, while a temporary one replaces it. */
+  readonly awaitedQueue?: string | undefined;
   /** The table that is the source. Undefined if the source is a queue or an exchange. */
   readonly table?: string | undefined;
   /** Parameters of the database's address that have no effect, and the remedy. */

@@ -35,8 +35,8 @@ export class Consent {
   }
 
   /** Replaces the consent when an operator pauses the work. Unlike imported work, it then has its queues on other brokers. */
-  pausing(parameter: Parameter): Parameter {
-    return { ...this.key(parameter), value: JSON.stringify({ paused: digestOf(parameter.value) }) };
+  pausing(parameter: Parameter, more: JsonObject = {}): Parameter {
+    return { ...this.key(parameter), value: JSON.stringify({ paused: digestOf(parameter.value), ...more }) };
   }
 
   isPaused(parameter: Parameter, parameters: Pick<ParametersView, 'get'>): boolean {

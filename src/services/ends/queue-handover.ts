@@ -1,44 +1,37 @@
 /**
- * Moves a running shovel from its temporary queue on another broker to the durable one, when the upgrade from 1.1.0 is finished. A restart
- * would lose the messages of the temporary queue. So the durable queue is bound first, then the temporary one is unbound, and the shovel
- * reconnects when it has settled all messages of that queue. The order stays. A message that is routed while both are bound arrives twice.
+ * Moves a running shovel of release 1.1.0 from its temporary queue to the durable one. A restart would lose the messages of the temporary
+ * queue. So the durable queue is bound first, then the temporary one is unbound, and the shovel reconnects when it has settled all messages of
+ * that queue. The order stays. A message that is routed while both are bound arrives twice.
  */
-import type { MethodOf } from '../../protocols/amqp/methods.ts';
-import type { AmqpChannel } from './amqp-channel.ts';
 
-/** The requests for one of the two queues. */
-interface BoundQueue {
-  readonly declare: MethodOf<'queue.declare'>;
-  readonly bind: MethodOf<'queue.bind'>;
+export const HANDED_OVER = 'it continues with its durable queue';
+
+/** The requests to the broker of the two queues. */
+export interface HandoverSteps {
+  /** Binds the durable queue, and then unbinds the temporary one. False if the temporary queue is still needed. */
+  switchBinding(): Promise<boolean>;
+  /** Repeats the binding of the temporary queue. */
+  bindAgain(): Promise<unknown>;
+  /** Ends the source if the temporary queue has no messages left, including unsettled ones. */
+  leaveIfEmpty(): Promise<void>;
 }
 
 export class QueueHandover {
-  readonly #client: AmqpChannel;
-  readonly #temporary: BoundQueue;
-  readonly #durable: BoundQueue;
-  #state: 'bound' | 'unbound' | 'empty' = 'bound';
+  readonly #steps: HandoverSteps;
+  #isSwitched = false;
+  #isBusy = false;
 
-  /** The declaration of the temporary queue is passive. */
-  constructor(client: AmqpChannel, temporary: BoundQueue, durable: BoundQueue) {
-    this.#client = client;
-    this.#temporary = temporary;
-    this.#durable = durable;
+  constructor(steps: HandoverSteps) {
+    this.#steps = steps;
   }
 
-  /** Whether the temporary queue has sent its last message, which may still be on its way for a moment. */
-  get isEmpty(): boolean {
-    return this.#state === 'empty';
-  }
-
-  /** Called regularly. While the other broker refuses the durable queue, the temporary one stays bound. */
-  async advance(): Promise<void> {
-    const { declare, bind } = this.#temporary;
-    const { noWait: _, ...binding } = bind;
-    const unbind = { ...binding, name: 'queue.unbind' } as const;
-    const moved = await this.#client.askAside(this.#durable.declare, this.#durable.bind, unbind);
-    if (moved === undefined) return;
-    if (moved.name === 'queue.unbind-ok' && this.#state === 'bound') this.#state = 'unbound';
-    const reply = await this.#client.askAside(this.#state === 'bound' ? bind : declare);
-    if (reply?.name === 'queue.declare-ok' && reply.messageCount === 0) this.#state = 'empty';
+  /** Called every few seconds, so that messages which were routed before the last step have arrived. */
+  async advance(mayBegin: boolean): Promise<void> {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
+    if (this.#isSwitched) await this.#steps.leaveIfEmpty();
+    else if (mayBegin && (await this.#steps.switchBinding())) this.#isSwitched = true;
+    else await this.#steps.bindAgain();
+    this.#isBusy = false;
   }
 }

@@ -124,6 +124,10 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     return entries.filter(({ refusal }) => refusal === reason).map(({ message }) => message);
   }
 
+  get awaitedQueue(): string | undefined {
+    return this.#source.end?.awaitedQueue;
+  }
+
   rebind(): void {
     this.#source.end?.rebind?.();
   }

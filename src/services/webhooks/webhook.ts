@@ -48,7 +48,7 @@ type QueueConfig = ReturnType<ClusterGateway['settings']['of']>;
 
 export interface WebhookDependencies
   extends ShovelDependencies,
-    Pick<OwnQueue, 'isDeleted' | 'mayBeTemporary'>,
+    Pick<OwnQueue, 'isDeleted' | 'mayBeTemporary' | 'isUpgraded'>,
     Pick<HttpCallerDependencies, 'hosts' | 'names' | 'proxy'> {
   /** The current settings of a queue. Undefined if it does not exist. */
   readonly settings: (queue: { readonly vhost: string; readonly queue: string }) => QueueConfig | undefined;
@@ -160,12 +160,13 @@ export class Webhook {
     const [nowMs, wallMs] = [clock.monotonicMs(), clock.wallMs()];
     const all = this.#endpoints.backingOff();
     const resting = all.slice(0, BACKING_OFF_MAX).map(one => ({ ...one, sinceMs: wallMs - (nowMs - one.sinceMs) }));
-    const kept = this.#kept !== undefined && nowMs - this.#kept.atMs < 2 * KEPT_DELAY_MS ? this.#kept : undefined;
+    const kept = this.#keptAt(nowMs);
     return {
       ...this.#stateWith(all[0] && `${all[0].endpoint} has an open circuit: ${all[0].reason}`, nowMs),
       ...uris,
       forwarded: this.#forwarded,
       pending: this.#calls,
+      awaitedQueue: this.#line.end?.awaitedQueue,
       push: {
         callsPerSecond: this.#rate.at(nowMs),
         failedCalls: this.#failedCalls,
@@ -179,6 +180,10 @@ export class Webhook {
         keptReason: kept?.reason,
       },
     };
+  }
+
+  #keptAt(nowMs: number) {
+    return this.#kept !== undefined && nowMs - this.#kept.atMs < 2 * KEPT_DELAY_MS ? this.#kept : undefined;
   }
 
   #stateWith(reason: string | undefined, nowMs: number): PumpState {
@@ -238,10 +243,14 @@ export class Webhook {
   }
 
   #openQueue(address: LocalAddress, lost: (reason: string) => void): Promise<Opened<OpenQueue>> {
-    const { broker, isDeleted, mayBeTemporary } = this.#deps;
+    const { broker, clock, isDeleted, mayBeTemporary, isUpgraded } = this.#deps;
     const context = { broker, name: `Shovel ${this.#shovel.name}` };
     const name = ownQueueOf(this.#shovel, this.#definition);
-    const own = name === undefined ? undefined : { name, isDeleted, mayBeTemporary, isStopped: () => this.#isStopping };
+    const isStopped = (): boolean => this.#isStopping;
+    const keepsMessages = (): boolean =>
+      this.#keptAt(clock.monotonicMs()) !== undefined || this.#endpoints.backingOff().length > 0;
+    const own =
+      name === undefined ? undefined : { name, isDeleted, mayBeTemporary, isUpgraded, isStopped, keepsMessages };
     return openLocalQueue(context, address, this.#definition.source, lost, own);
   }
 

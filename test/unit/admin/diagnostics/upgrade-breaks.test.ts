@@ -8,7 +8,6 @@ import { Router } from '../../../../src/broker/routing/router.ts';
 import type { Topology } from '../../../../src/broker/topology/topology.ts';
 import { SeededRandom } from '../../../../src/lib/random.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
-import { ownQueuesIn } from '../../../../src/service-definitions/shovel/own-queue.ts';
 import { declareQueueIn, emptyTopology } from '../../../harness/broker/metadata.ts';
 import { policySet } from '../../../harness/broker/policy-commands.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
@@ -80,14 +79,6 @@ it('names a schedule with a message id for a job queue, and a shovel from an exc
     expect.stringMatching(/^schedule nightly: the message id becomes the key of each run/),
     expect.stringMatching(/^shovel in: a durable queue on the other broker/),
   ]);
-});
-
-it('names a shovel from a local exchange whose user has no durable queue', async () => {
-  const value = { 'src-uri': 'amqp://ann:secret@', 'src-exchange': 'a', 'dest-uri': 'amqp://', 'dest-queue': 'b' };
-  store('shovel', 'tap', value);
-  expect(await found()).toEqual([expect.stringMatching(/^shovel tap: a temporary queue no longer replaces/)]);
-  declareQueueIn(topology, ownQueuesIn({ vhost: '/', name: 'tap' }, JSON.stringify(value))[0]!.name);
-  expect(await found()).toEqual([]);
 });
 
 it('names a schedule with an unknown zone', async () => {

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Management } from '../../../../src/admin/management.ts';
 import { ShovelAdministration } from '../../../../src/admin/parameters/shovel-administration.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { mayUseTemporaryQueue } from '../../../../src/service-definitions/shovel/consent.ts';
 import { newSecret } from '../../../../src/service-definitions/shovel/webhook-signature.ts';
 import { LocalGateway } from '../../../harness/broker/local-gateway.ts';
 import { exported, localManagement } from '../../../harness/broker/management.ts';
@@ -302,4 +303,20 @@ it('refuses such an sslmode in an import and in its dry run, too', async () => {
   expect(management.shovels.find(PLACE)).toBeUndefined();
   gateway.version = VERSIONS.v2_0_0;
   expect(await definitions.import(document, undefined)).toMatchObject({ value: [{ outcome: 'created' }] });
+});
+
+it.each([
+  [VERSIONS.v2_0_0, 'src-exchange', false],
+  [VERSIONS.v1_1_0, 'src-exchange', true],
+  [VERSIONS.v1_1_0, 'src-queue', false],
+])('a shovel that was set in version %i with %s may use a temporary queue: %s', async (version, source, expected) => {
+  const { gateway, management } = localManagement();
+  const ends = { 'src-uri': 'amqp://ann:secret@silent', 'dest-uri': 'amqp://ann:secret@h', 'dest-queue': 'b' };
+  gateway.version = version;
+  await management.shovels.set(PLACE, { ...ends, [source]: 'a' }, POLICYMAKER);
+  gateway.version = VERSIONS.v2_0_0;
+  expect(await management.shovels.set(PLACE, { ...ends, 'src-exchange': 'b' }, POLICYMAKER)).toMatchObject({
+    ok: true,
+  });
+  expect(mayUseTemporaryQueue(PLACE, gateway.parameters)).toBe(expected);
 });
