@@ -1,4 +1,5 @@
 import type { ClusterGateway } from '../broker/gateway/gateway.ts';
+import type { LogEnd } from '../broker/operators/log-ends.ts';
 import type { QueuePosition } from '../broker/operators/queued-message.ts';
 import { isJsonObject, type JsonObject, parseJson } from '../broker/policies/json-value.ts';
 import type { ParametersView } from '../broker/policies/parameters.ts';
@@ -22,6 +23,8 @@ export interface TaskRequest {
   readonly firstNode: number;
   /** The maximum number of messages or queues to process. */
   readonly total: number;
+  /** The task fails if the logs of its queue lose these entries. */
+  readonly logEnds?: readonly LogEnd[] | undefined;
   /** Settings of one kind of task. */
   readonly request: JsonObject;
 }

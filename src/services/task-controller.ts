@@ -5,14 +5,12 @@ import { tasksIn } from '../service-definitions/task.ts';
 import { Clearing, type ClearingDependencies } from './clearing/clearing.ts';
 import { Deletion } from './redrive/deletion.ts';
 import { EarlyRetry } from './redrive/early-retry.ts';
-import { Redrive, type RedriveDependencies } from './redrive/redrive.ts';
+import { Redrive } from './redrive/redrive.ts';
 import { Replay, type ReplayDependencies } from './replay/replay.ts';
 import { SingletonController, type SingletonControllerDependencies } from './singleton/singleton-controller.ts';
 import type { TaskRunDependencies, WantedTask } from './task/task-run.ts';
 
-export interface TaskControllerDependencies
-  extends SingletonControllerDependencies,
-    Omit<RedriveDependencies & ReplayDependencies, keyof TaskRunDependencies | 'broker' | 'giveUp'> {
+export interface TaskControllerDependencies extends SingletonControllerDependencies, Pick<TaskRunDependencies, 'ask'> {
   readonly gateway: () => ClusterGateway | undefined;
   /** Whether a switchover has stopped deliveries. Tasks then stop, and continue after it. */
   readonly isSuspended?: () => boolean;
@@ -22,13 +20,7 @@ type AnyTaskRun = Redrive | Deletion | EarlyRetry | Replay | Clearing;
 export type TaskController = SingletonController<WantedTask, AnyTaskRun>;
 
 const WORKERS: Readonly<
-  Record<
-    string,
-    new (
-      wanted: WantedTask,
-      deps: RedriveDependencies & ReplayDependencies & ClearingDependencies,
-    ) => AnyTaskRun
-  >
+  Record<string, new (wanted: WantedTask, deps: ReplayDependencies & ClearingDependencies) => AnyTaskRun>
 > = {
   redrive: Redrive,
   move: Redrive,

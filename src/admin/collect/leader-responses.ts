@@ -35,6 +35,8 @@ export const EXPLAINED_MAX = 1_000;
 export function leaderResponses(node: ClusterNode, deps: MessageGroupCounterDependencies): LeaderResponses {
   const messages = new MessageReader(() => node.replicas.metadata.machine.topology, deps.clock);
   const messageGroups = new MessageGroupCounter(node, deps);
+  const shardOf = (leader: ShardLeaderRole) =>
+    Array.from(node.replicas.shards()).find(({ leaderRole }) => leaderRole === leader);
   return {
     // Shards can have different times (R28), so a backup has times of day.
     ...backupResponses(messages, (leader: ShardLeaderRole) => node.members.wallMs() - leader.timeMs),
@@ -46,6 +48,10 @@ export function leaderResponses(node: ClusterNode, deps: MessageGroupCounterDepe
       return summary && request.countsDone
         ? { ...summary, done: machine.browser.doneJobs(request.queue, timeMs) }
         : summary;
+    },
+    'log-terms': leader => {
+      const raft = shardOf(leader)?.driver.raft;
+      return raft?.historyTo(raft.commit);
     },
     'part-states': ({ machine }, request) => machine.browser.partStates(request.queue, request),
     'message-result': resultAt,
@@ -61,7 +67,7 @@ export function leaderResponses(node: ClusterNode, deps: MessageGroupCounterDepe
       };
     },
     'changed-messages': (leader, request) => {
-      const shard = Array.from(node.replicas.shards()).find(({ leaderRole }) => leaderRole === leader);
+      const shard = shardOf(leader);
       return changedMessages(leader, request, deps.clock, shard && freshEnds(shard));
     },
     'last-publish': ({ machine }, { publisher, after }) => {

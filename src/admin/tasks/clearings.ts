@@ -8,7 +8,11 @@ import { checkNotStream } from '../../broker/topology/stream-requests.ts';
 import type { QueuesDryRun } from '../../http-api/services.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { type ClearingKind, clearingRequest } from '../../service-definitions/requests/clearing-request.ts';
+import {
+  type ClearingKind,
+  type ClearingRequest,
+  clearingRequest,
+} from '../../service-definitions/requests/clearing-request.ts';
 import type { TaskKey } from '../../service-definitions/task.ts';
 import type { Removals } from './removals.ts';
 import type { TaskAdministration } from './task-administration.ts';
@@ -56,6 +60,9 @@ export class Clearings {
     const found = this.#find(order);
     if (!found.ok) return found;
     const { queues, missing } = found.value;
+    // This can wait for a leader, so the lineage of `given` is checked after it.
+    const ends = await this.#removals.logEnds(given === undefined ? [] : queues);
+    if (!ends.ok) return ends;
     const shown = this.#removals.parse(given);
     if (shown?.ok === false) return shown;
     const unshown = shown && queues.map(queue => boundOf(shown.value, queue)).find(bound => !bound.ok);
@@ -69,16 +76,14 @@ export class Clearings {
         if (messages > messagesMax) return grown(name, messages, { messagesMax });
       }
     }
-    const request = clearingRequest(
-      queues.map(({ id }) => id),
-      shown?.value,
-    ) as unknown as JsonObject;
+    const ids = queues.map(({ id }) => id);
+    const request: ClearingRequest = { ...clearingRequest(ids, shown?.value), logEnds: ends.value };
     const started = await this.#tasks.start(vhost, {
       kind,
       queue: queues[0]!.name,
       user,
       total: queues.length,
-      request,
+      request: request as unknown as JsonObject,
     });
     return started.ok ? succeeded({ ...started.value, missing }) : started;
   }

@@ -1,4 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import type { LogEnd } from '../../broker/operators/log-ends.ts';
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import {
   boundOf,
@@ -21,6 +22,7 @@ import { definitionIn, ownQueuesIn, type RemoteQueues } from '../../service-defi
 import type { LeftDeadLetters } from '../messages/left-dead-letters.ts';
 import { type AskingDependencies, queryLeader } from '../messages/query-leader.ts';
 import type { ClusterQueries } from '../rows/cluster-queries.ts';
+import { readLogEnds } from './log-ends.ts';
 
 export interface RemovalsDependencies extends AskingDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'parameters' | 'version'>;
@@ -69,6 +71,10 @@ export class Removals {
     const counts = Object.fromEntries(rows.map(({ messages }, i) => [queues[i]!.id, messages]));
     const shown = shownText({ entries, counts }, lineage);
     return succeeded({ messages: sum(Object.values(counts)), queues: rows, shown });
+  }
+
+  logEnds(queues: readonly QueueRecord[]): Promise<Result<LogEnd[]>> {
+    return readLogEnds(this.#deps, queues);
   }
 
   parse(shown: string | undefined): Result<ShownQueues> | undefined {

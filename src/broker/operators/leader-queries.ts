@@ -1,5 +1,6 @@
 import type { Digest } from '../../lib/digest.ts';
-import type { QueueId } from '../../lib/ids.ts';
+import type { LogIndex, QueueId, Term } from '../../lib/ids.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import type { EarlierRecords, FailedAttemptView, MessageStatus } from '../../queue/commands/message-status.ts';
 import type { KnownIdPage } from '../../queue/state/id-window.ts';
 import type { StreamOffsets } from '../../queue/views/browse.ts';
@@ -113,6 +114,8 @@ export const LEADER_QUERIES = {
     { readonly publisher: number; readonly after?: NodeStart | undefined },
     { readonly last: LastPublish | undefined }
   >('nothing'),
+  /** The latest terms in the log of a shard, each with its last committed entry. */
+  'log-terms': query<object, readonly { readonly term: Term; readonly last: LogIndex }[]>('nothing', VERSIONS.v2_0_0),
   /** The offsets that readers have stored in a stream. */
   'stored-offsets': query<object, { readonly offsets: readonly (readonly [string, number])[] }>('nothing'),
   /**

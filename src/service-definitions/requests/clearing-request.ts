@@ -1,3 +1,4 @@
+import type { LogEnd } from '../../broker/operators/log-ends.ts';
 import type { ShownQueues } from '../../broker/operators/shown-queues.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 
@@ -10,6 +11,8 @@ export interface ClearingRequest {
   readonly distances: readonly number[];
   /** From the dry run: the last log entry of each home, and the number of messages of each queue, in the order of `distances`. */
   readonly shown?: { readonly entries: ShownQueues['entries']; readonly counts: readonly number[] } | undefined;
+  /** A queue is left alone if one of its logs has lost its entry. */
+  readonly logEnds?: readonly LogEnd[] | undefined;
 }
 
 export function clearingRequest(queues: readonly QueueId[], shown?: ShownQueues): ClearingRequest {

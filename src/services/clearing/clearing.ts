@@ -1,19 +1,20 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
+import { areInLogs, type LogEnd, lostEntriesText } from '../../broker/operators/log-ends.ts';
 import type { QueueSummary } from '../../broker/operators/queue-summary.ts';
 import { deleteAsShown, purgeAsShown } from '../../broker/operators/shown-queues.ts';
 import type { InternalBroker, PurgeBound, Result } from '../../broker/port/broker.ts';
-import { brokerErrorText } from '../../broker/port/broker-error.ts';
+import { brokerErrorText, invalid } from '../../broker/port/broker-error.ts';
+import { locationsOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { type ClearingRequest, queuesIn } from '../../service-definitions/requests/clearing-request.ts';
 import { storeWorker } from '../../service-definitions/task.ts';
 import type { TakenMessage } from '../pump/ends.ts';
 import type { PumpState } from '../pump/pump-options.ts';
-import { type LeaderRequests, TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
+import { TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
 
 export interface ClearingDependencies extends TaskRunDependencies {
   readonly broker: InternalBroker;
-  readonly ask: LeaderRequests['ask'];
 }
 
 /** The number of queues that are cleared at the same time. */
@@ -27,6 +28,7 @@ const REASONS_MAX = 3;
 export class Clearing extends TaskRun<TakenMessage> {
   readonly #deps: ClearingDependencies;
   readonly #shown: ClearingRequest['shown'];
+  readonly #logEnds: readonly LogEnd[];
   readonly #queues: readonly QueueId[];
   /** The number of queues that were handled. */
   #turns = 0;
@@ -39,6 +41,7 @@ export class Clearing extends TaskRun<TakenMessage> {
     const request = this.task.order.request as unknown as ClearingRequest;
     this.#deps = deps;
     this.#shown = request.shown;
+    this.#logEnds = request.logEnds ?? [];
     this.#queues = queuesIn(request);
     this.start();
   }
@@ -85,24 +88,33 @@ export class Clearing extends TaskRun<TakenMessage> {
 
   /** Undefined: the leader of the queue has not answered. */
   async #tryTo(id: QueueId, bound: PurgeBound | undefined): Promise<true | undefined> {
-    const { vhost, order } = this.task;
     const queue = this.gateway.topology.queueById(id);
     if (queue === undefined) return true;
-    const summarize = async (): Promise<Result<QueueSummary>> => {
-      const summary = await this.#deps.ask('queue-mark', queue, {});
-      return summary
-        ? succeeded(summary)
-        : failed({ code: 'unavailable', text: `no answer from the leader of '${queue.name}'` });
-    };
-    const clear = order.kind === 'purge-queues' ? purgeAsShown : deleteAsShown;
-    const cleared = await InternalClient.ask(this.#deps.broker, { vhost, startedBy: order.user }, session =>
-      clear({ session, name: queue.name, bound, version: this.gateway.version, summarize }),
-    );
+    const cleared = await this.#request(queue, bound);
     this.#refusal = undefined;
     if (cleared.ok || cleared.error.code === 'no-queue') return true;
     const text = brokerErrorText(cleared.error);
     if (cleared.error.code === 'unavailable') this.#refusal = text;
     else this.#refusals.push(text);
     return cleared.error.code === 'unavailable' ? undefined : true;
+  }
+
+  async #request(queue: QueueRecord, bound: PurgeBound | undefined): Promise<Result<unknown>> {
+    const { vhost, order } = this.task;
+    const silence = failed({ code: 'unavailable', text: `no answer from the leader of '${queue.name}'` } as const);
+    const shards = locationsOf(queue).map(shardOf);
+    const ends = this.#logEnds.filter(({ group }) => shards.includes(group));
+    const isIntact = await areInLogs(this.#deps.ask, ends);
+    if (!isIntact) return isIntact === false ? invalid(lostEntriesText(queue.name)) : silence;
+    // The request names the queue, and the name may have passed to a new one meanwhile.
+    if (this.gateway.topology.isRemoved(queue.id)) return succeeded(undefined);
+    const summarize = async (): Promise<Result<QueueSummary>> => {
+      const summary = await this.#deps.ask('queue-mark', queue, {});
+      return summary ? succeeded(summary) : silence;
+    };
+    const clear = order.kind === 'purge-queues' ? purgeAsShown : deleteAsShown;
+    return InternalClient.ask(this.#deps.broker, { vhost, startedBy: order.user }, session =>
+      clear({ session, name: queue.name, bound, version: this.gateway.version, summarize }),
+    );
   }
 }

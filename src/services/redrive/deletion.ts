@@ -6,8 +6,7 @@ import { addedDoubts, type Doubts, doubtTexts, NO_DOUBTS } from '../../http-api/
 import type { RedriveRequest } from '../../service-definitions/requests/redrive-request.ts';
 import type { TakenMessage } from '../pump/ends.ts';
 import type { PumpState } from '../pump/pump-options.ts';
-import { TaskRun, type WantedTask } from '../task/task-run.ts';
-import type { RedriveDependencies } from './redrive.ts';
+import { TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
 import { missedWarning } from './redrive-selection.ts';
 import { wantedPartitions } from './wanted-partitions.ts';
 import { wantedPositions } from './wanted-positions.ts';
@@ -20,12 +19,12 @@ import { wantedPositions } from './wanted-positions.ts';
  */
 export class Deletion extends TaskRun<TakenMessage> {
   readonly #request: RedriveRequest;
-  readonly #deps: RedriveDependencies;
+  readonly #deps: TaskRunDependencies;
   #removed = 0;
   #missed = 0;
   #doubts = NO_DOUBTS;
 
-  constructor(wanted: WantedTask, deps: RedriveDependencies) {
+  constructor(wanted: WantedTask, deps: TaskRunDependencies) {
     super(wanted, deps);
     this.#request = { ...(this.task.order.request as unknown as RedriveRequest), isCertain: true };
     this.#deps = deps;

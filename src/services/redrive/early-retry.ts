@@ -12,8 +12,7 @@ import { placed, type RedriveRequest } from '../../service-definitions/requests/
 import { storeWorker, type TaskEnd, type Worker } from '../../service-definitions/task.ts';
 import type { TakenMessage } from '../pump/ends.ts';
 import type { PumpState } from '../pump/pump-options.ts';
-import { TaskRun, type WantedTask } from '../task/task-run.ts';
-import type { RedriveDependencies } from './redrive.ts';
+import { TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
 
 /**
  * A job that is retried now may fail again at once, and must then keep its new delay. So the task visits each position of its queue only
@@ -34,13 +33,13 @@ const UNCERTAIN = 'the operation was interrupted, so some jobs may still wait, o
 /** A bulk operation that ends the retry delays of the jobs that are selected, or that match the filter. */
 export class EarlyRetry extends TaskRun<TakenMessage> {
   readonly #request: RedriveRequest;
-  readonly #deps: RedriveDependencies;
+  readonly #deps: TaskRunDependencies;
   #retried = 0;
   #withOwnTime = 0;
   #doubts = NO_DOUBTS;
   #isUncertain: boolean;
 
-  constructor(wanted: WantedTask, deps: RedriveDependencies) {
+  constructor(wanted: WantedTask, deps: TaskRunDependencies) {
     super(wanted, deps);
     const { order, worker: last } = this.task;
     this.#request = order.request as unknown as RedriveRequest;

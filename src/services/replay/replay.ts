@@ -1,6 +1,5 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
 import { streamOrHistoryOf } from '../../broker/operators/kept-stream.ts';
-import type { AskLeader } from '../../broker/operators/leader-queries.ts';
 import { replayedJob } from '../../broker/operators/replayed-job.ts';
 import { noRoomIn, storeAgain } from '../../broker/operators/store-again.ts';
 import type { HoldReason, InternalBroker } from '../../broker/port/broker.ts';
@@ -32,7 +31,6 @@ import { type KeptMessage, StreamSource } from './stream-source.ts';
 
 export interface ReplayDependencies extends TaskRunDependencies {
   readonly broker: InternalBroker;
-  readonly ask: AskLeader;
   /** Releases the claim, so that the next worker continues. */
   readonly giveUp: () => void;
 }

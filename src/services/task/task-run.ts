@@ -1,5 +1,6 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { AskLeader } from '../../broker/operators/leader-queries.ts';
+import { areInLogs, lostEntriesText } from '../../broker/operators/log-ends.ts';
 import type { TaskRow } from '../../broker/operators/task-row.ts';
 import { type Clock, DELAY_MAX_MS, pause } from '../../lib/clock.ts';
 import {
@@ -24,6 +25,7 @@ export interface WantedTask extends SingletonDefinition {
 export interface TaskRunDependencies {
   readonly gateway: ClusterGateway;
   readonly clock: Clock;
+  readonly ask: AskLeader;
   /** Called when all nodes know that the task has ended. */
   readonly ended: () => void;
 }
@@ -48,6 +50,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
   protected doneBefore: number | undefined;
   /** Undefined: the worker is not registered yet. */
   protected worker: Worker | undefined;
+  readonly #ask: AskLeader;
   readonly #ended: () => void;
   #end: TaskEnd | undefined;
   #isTellingEnd = false;
@@ -56,11 +59,12 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
   #halted: Promise<void> | undefined;
   #begun: Promise<void> | undefined;
 
-  constructor({ task: wanted }: WantedTask, { gateway, clock, ended }: TaskRunDependencies) {
+  constructor({ task: wanted }: WantedTask, { gateway, clock, ask, ended }: TaskRunDependencies) {
     // The last worker may have saved its progress since the task was read.
     this.task = taskOf(gateway.parameters, wanted) ?? wanted;
     this.gateway = gateway;
     this.clock = clock;
+    this.#ask = ask;
     this.#ended = ended;
   }
 
@@ -136,10 +140,14 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
     return true;
   }
 
-  /** See `LeaderRequests`. */
+  /** See `LeaderRequests`. A worker can outlast the recovery of a shard, so the logs are checked before each attempt. */
   protected readonly responseTo: LeaderRequests['responseTo'] = async ask => {
     while (!this.#isOver) {
-      const response = await ask();
+      const { queue, logEnds = [] } = this.task.order;
+      const isIntact = await areInLogs(this.#ask, logEnds);
+      if (isIntact === false) void this.fail(lostEntriesText(queue));
+      if (this.#isOver) break;
+      const response = isIntact ? await ask() : undefined;
       if (this.#isOver) break;
       if (response !== undefined) {
         this.#steps++;
