@@ -1,5 +1,6 @@
 import type { ClientName } from '../broker/service/broker-service.ts';
 import type { ClusterNode } from './cluster-node.ts';
+import { SHORT_TIMEOUT_MS } from './peers/node-calls.ts';
 
 /** The number of clients in one call. With names of any length, the call stays below its size limit. */
 const CLIENTS_PER_CALL = 40;
@@ -40,7 +41,7 @@ export class NamedClients {
     const calls: Promise<unknown>[] = [];
     for (let at = 0; at < clients.length; at += CLIENTS_PER_CALL) {
       const some = clients.slice(at, at + CLIENTS_PER_CALL);
-      calls.push(this.#node.calls.all(CALL, some, this.#node.peers.nodes()));
+      calls.push(this.#node.calls.all(CALL, some, this.#node.peers.nodes(), SHORT_TIMEOUT_MS));
     }
     await Promise.all(calls);
   }

@@ -8,10 +8,12 @@ import type { ClusterQueries } from '../rows/cluster-queries.ts';
 /** About three seconds, because a client waits for the response. An election takes one, and longer on a busy machine. */
 const TRIES_MAX = 12;
 const PAUSE_MS = 250;
+/** The average time of a try after which no more are made, because a leader that hangs lets each one time out. */
+const TRY_MS = 1_250;
 
 export interface AskingDependencies {
   readonly queries: Pick<ClusterQueries, 'ask'>;
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
   /** With it, a queue that was lost with the memory of its node counts as deleted. */
   readonly gateway?: Pick<ClusterGateway, 'topology'>;
 }
@@ -24,13 +26,14 @@ export async function queryLeader<Name extends LeaderQuery>(
   request: RequestOf<Name>,
   triesMax = TRIES_MAX,
 ): Promise<Result<ResponseOf<Name>>> {
+  const endMs = clock.monotonicMs() + triesMax * TRY_MS;
   for (let tries = 1; ; tries++) {
     const response = await queries.ask(name, of, request);
     if (response !== undefined) return { ok: true, value: response };
     const { home, id, vhost = '', name: queue = '' } = of;
     if (home.kind === 'volatile' && id !== undefined && gateway?.topology.isRemoved(id))
       return failed({ code: 'no-queue', vhost, name: queue });
-    if (tries >= triesMax) break;
+    if (tries >= triesMax || clock.monotonicMs() >= endMs) break;
     await pause(clock, PAUSE_MS);
   }
   const text = `no answer from the leader of ${nameOf(of)}: it is down, or runs an earlier release`;

@@ -199,7 +199,7 @@ interface StoredMessagesDependencies extends BackupReaderDependencies {
     | 'router'
     | 'changed'
   >;
-  readonly clock: Pick<Clock, 'wallMs' | 'after'>;
+  readonly clock: Pick<Clock, 'after' | 'wallMs' | 'monotonicMs'>;
   /** The operator whom the audit trail names for restored messages. */
   readonly by?: Actor | undefined;
 }

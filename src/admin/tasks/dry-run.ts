@@ -55,7 +55,7 @@ interface Fate {
 
 export interface DryRunDependencies extends AskingDependencies {
   readonly gateway: StatesGateway & Pick<ClusterGateway, 'parameters'>;
-  readonly clock: Pick<Clock, 'wallMs' | 'after'>;
+  readonly clock: Pick<Clock, 'after' | 'wallMs' | 'monotonicMs'>;
 }
 
 /**

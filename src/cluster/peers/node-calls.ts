@@ -11,8 +11,11 @@ import type { Peers } from './peers.ts';
 const PART_BYTES = 128 * 1024;
 /** The maximum size of a response; larger ones are dropped. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
-const RESPONSE_TIMEOUT_MS = 1_000;
-/** The maximum number of pending calls; further calls fail at once. */
+/** The time for a node whose link lasts. The link to a node that is down or frozen ends sooner, and its calls with it. */
+const RESPONSE_TIMEOUT_MS = 5_000;
+/** The timeout of callers that keep clients or a stop waiting, and can go on without the response. */
+export const SHORT_TIMEOUT_MS = 1_000;
+/** The maximum number of pending calls to one node; further calls fail at once. */
 const PENDING_MAX = 1_000;
 /** The only call that a node handles for a standby. It changes nothing, and serves `warren status` there. */
 const OF_STANDBYS = 'report';
@@ -30,21 +33,20 @@ export interface NodeCallsDependencies {
 }
 
 interface Pending {
-  readonly node: NodeId;
   readonly parts: Uint8Array[];
   readonly resolve: (response: unknown) => void;
 }
 
 /**
- * Requests to one certain node, mostly for operators, with JSON in both directions. Nothing is repeated; without a response within a second,
- * a call fails.
+ * Requests to one certain node, mostly for operators, with JSON in both directions. Nothing is repeated; a call fails when the link ends,
+ * or after its timeout.
  *
  * Frames: u32 call number, u8 whether this is the last part, then text. The text of a call is its name, a line feed, and JSON.
  */
 export class NodeCalls {
   readonly #deps: NodeCallsDependencies;
   readonly #handlers = new Map<string, { readonly handle: NodeCallHandler; readonly since: number }>();
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<NodeId, Map<number, Pending>>();
   #lastCall = 0;
 
   constructor(deps: NodeCallsDependencies) {
@@ -59,20 +61,27 @@ export class NodeCalls {
   /** Returns undefined if there is no response, or the node cannot respond. A node can also call itself. */
   async call(node: NodeId, name: string, argument: unknown, timeoutMs = RESPONSE_TIMEOUT_MS): Promise<unknown> {
     if (node === this.#deps.self) return this.#handlers.get(name)?.handle(argument as never);
-    if (this.isTooEarly(node, name) || this.#pending.size >= PENDING_MAX) return undefined;
+    const pending = this.#pending.getOrInsertComputed(node, () => new Map());
+    if (this.isTooEarly(node, name) || pending.size >= PENDING_MAX) return undefined;
     const number = (this.#lastCall % 0xffff_ffff) + 1;
     this.#lastCall = number;
     return new Promise(resolve => {
       const done = (response: unknown): void => {
         cancel();
-        this.#pending.delete(number);
+        pending.delete(number);
         resolve(response);
       };
       const cancel = this.#deps.clock.after(timeoutMs, () => done(undefined));
-      this.#pending.set(number, { node, parts: [], resolve: done });
+      pending.set(number, { parts: [], resolve: done });
       const text = utf8Encode(`${name}\n${JSON.stringify(argument)}`);
       if (text.length > PART_BYTES || !this.#send(node, FrameKind.call, number, text)) done(undefined);
     });
+  }
+
+  /** Called when the link to a node has ended. Calls and responses on it may be lost. */
+  disconnected(node: NodeId): void {
+    for (const { resolve } of this.#pending.get(node)?.values() ?? []) resolve(undefined);
+    this.#pending.delete(node);
   }
 
   /** Whether the node is linked to this one, and runs a release that does not know the call. */
@@ -86,9 +95,16 @@ export class NodeCalls {
   }
 
   /** Asks the leader of a queue, like `call`. */
-  async leader<Response>(home: QueueHome, name: string, argument: unknown): Promise<Response | undefined> {
+  async leader<Response>(
+    home: QueueHome,
+    name: string,
+    argument: unknown,
+    timeoutMs = RESPONSE_TIMEOUT_MS,
+  ): Promise<Response | undefined> {
     const node = this.leaderOf(home);
-    return node === undefined ? undefined : ((await this.call(node, name, argument)) as Response | undefined);
+    return node === undefined
+      ? undefined
+      : ((await this.call(node, name, argument, timeoutMs)) as Response | undefined);
   }
 
   /** Asks these nodes, or this one and all that are linked to it, like `call`. */
@@ -129,7 +145,10 @@ export class NodeCalls {
     }
     response.then(
       value => this.#respond(from, number, value),
-      (err: Error) => this.#deps.logger.error({ err, peer: from, call: name }, 'a request from another node failed'),
+      (err: Error) => {
+        this.#deps.logger.error({ err, peer: from, call: name }, 'a request from another node failed');
+        this.#respond(from, number, undefined);
+      },
     );
   }
 
@@ -138,8 +157,8 @@ export class NodeCalls {
   }
 
   #onResponse(from: NodeId, number: number, isLast: boolean, part: Uint8Array): void {
-    const pending = this.#pending.get(number);
-    if (pending?.node !== from) return;
+    const pending = this.#pending.get(from)?.get(number);
+    if (pending === undefined) return;
     pending.parts.push(part.slice());
     const bytes = pending.parts.reduce((sum, { length }) => sum + length, 0);
     if (bytes > TEXT_BYTES_MAX) pending.resolve(undefined);

@@ -4,7 +4,7 @@ import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import type { MoveRefusal } from '../membership/refusals.ts';
 import type { Replicas } from '../node-session/replicas.ts';
-import type { NodeCalls } from '../peers/node-calls.ts';
+import { type NodeCalls, SHORT_TIMEOUT_MS } from '../peers/node-calls.ts';
 import type { ReplicatedShard } from '../shard/replicated-shard.ts';
 
 /** The time between two checks of something that soon changes. */
@@ -111,7 +111,9 @@ export class Replacer {
   async all<Answer>(name: string, asked: unknown): Promise<readonly Answer[] | undefined> {
     const { members } = this.#deps.replicas.metadata.machine;
     const running = members.list().filter(({ id }) => members.currentIncarnation(id) !== undefined);
-    const answers = await Promise.all(running.map(({ id }) => this.#deps.calls.call(id, name, asked)));
+    const answers = await Promise.all(
+      running.map(({ id }) => this.#deps.calls.call(id, name, asked, SHORT_TIMEOUT_MS)),
+    );
     return answers.includes(undefined) ? undefined : (answers as Answer[]);
   }
 }

@@ -14,7 +14,7 @@ import { type Clock, until } from '../../lib/clock.ts';
 import type { NodeId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { NodeSession } from '../node-session/node-session.ts';
-import type { NodeCalls } from '../peers/node-calls.ts';
+import { type NodeCalls, SHORT_TIMEOUT_MS } from '../peers/node-calls.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { RecoveryPointMaker, StandbyState } from './recovery-point-maker.ts';
 
@@ -98,7 +98,9 @@ export class LastRecoveryPoint {
     // The node that has ended the majority of a shard has waited for the standbys, or has reported that it could not.
     if (this.#isStillHeld && held.every(({ response }) => response === 'still')) return [];
     const number = await this.#poll(endMs, async () =>
-      (await calls.all<number>('next-recovery-point', null)).map(({ response }) => response).find(Boolean),
+      (await calls.all<number>('next-recovery-point', null, undefined, SHORT_TIMEOUT_MS))
+        .map(({ response }) => response)
+        .find(Boolean),
     );
     if (number === undefined) return standbys;
     const have = await Promise.all(standbys.map(standby => this.#reaches(standby, number, endMs)));
@@ -123,7 +125,7 @@ export class LastRecoveryPoint {
     for (let reached = 0; reached < number;) {
       const state = await this.#poll(endMs, async (): Promise<Partial<StandbyState> | undefined> => {
         if (peers.link(standby) === undefined) return {};
-        const now = (await calls.call(standby, 'standby-state', null)) as StandbyState | undefined;
+        const now = (await calls.call(standby, 'standby-state', null, SHORT_TIMEOUT_MS)) as StandbyState | undefined;
         return now?.moment === reached ? undefined : now;
       });
       if (state?.moment === undefined) return false;

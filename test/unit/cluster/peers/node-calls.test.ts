@@ -59,7 +59,7 @@ it('an answer of any size comes back whole, in frames of bounded size', async ()
 
 it('a node that does not answer in time, cannot, or is not linked counts as silent', async () => {
   const late = one.call(TWO, 'rows', {});
-  clock.advance(1_001);
+  clock.advance(5_001);
   expect(await late).toBeUndefined();
   carry();
   expect(warnings).toEqual(['unknown request from another node']);
@@ -69,6 +69,37 @@ it('a node that does not answer in time, cannot, or is not linked counts as sile
   expect(await cannot).toBeUndefined();
   isLinked = false;
   expect(await one.call(TWO, 'cannot', {})).toBeUndefined();
+});
+
+it('a call waits for a slow node while the link lasts, and fails when the link ends', async () => {
+  two.handle('rows', () => 'late');
+  const slow = one.call(TWO, 'rows', {});
+  clock.advance(4_000);
+  carry();
+  expect(await slow).toBe('late');
+  const lost = one.call(TWO, 'rows', {});
+  one.disconnected(TWO);
+  expect(await lost).toBeUndefined();
+});
+
+it('a handler that fails does not keep its caller waiting', async () => {
+  const failure = Promise.reject(new Error('broken'));
+  two.handle('rows', () => failure);
+  const call = one.call(TWO, 'rows', {});
+  carry();
+  await expect(failure).rejects.toThrow();
+  carry();
+  expect(await call).toBeUndefined();
+});
+
+it('the pending calls to a slow node leave room for calls to others', async () => {
+  for (let i = 0; i < 1_000; i++) void one.call(nodeId(3), 'rows', {});
+  expect(await one.call(nodeId(3), 'rows', {})).toBeUndefined();
+  frames = [];
+  two.handle('rows', () => true);
+  const call = one.call(TWO, 'rows', {});
+  carry();
+  expect(await call).toBe(true);
 });
 
 it('a node of an earlier release is not asked what it does not know', async () => {
