@@ -76,8 +76,7 @@ const sourceOf = (cluster: StoppedCluster): Source => ({
       yield { json: utf8Encode(entries.slice(at, at + ENTRIES_TOGETHER).join('')) };
   },
   read: request => readMessages(cluster, create(ReadMessagesRequestSchema, request)),
-  deadLettersAndJobStates: () =>
-    readDeadLetters(cluster, create(ReadDeadLettersRequestSchema, { withJobStates: true })),
+  deadLetters: request => readDeadLetters(cluster, create(ReadDeadLettersRequestSchema, request)),
 });
 
 interface Gap {

@@ -34,7 +34,9 @@ export interface Source {
   locations(): Promise<readonly ListedLocation[]>;
   definitions(): AsyncIterable<{ readonly json: Uint8Array }> | Iterable<{ readonly json: Uint8Array }>;
   read(request: LocationRequest): AsyncIterable<PageOfLocation>;
-  deadLettersAndJobStates(): AsyncIterable<MessageInitShape<typeof StoreMessagesRequestSchema>>;
+  deadLetters(request: {
+    readonly withJobStates: boolean;
+  }): AsyncIterable<MessageInitShape<typeof StoreMessagesRequestSchema>>;
 }
 
 /** Throws if the file is a backup of another cluster. After a disaster, the empty cluster must not replace the file that restores it. */
@@ -100,12 +102,12 @@ export async function saveAll(source: Source, add: AddRecord, show: ShowProgress
   };
   await saveMessages(passes.first());
   await saveMessages(passes.further());
-  // Dead letters and job states come late, because messages may be dead-lettered or done during the backup.
-  for await (const page of source.deadLettersAndJobStates()) {
-    if (page.jobStates?.length !== 0) await save(page.jobStates ? 'saving job states' : 'saving dead letters', page);
-  }
-  // A dead letter may have reached its target meanwhile, and a job that is saved as done may have published its next one.
+  // Dead letters come late, because messages may be dead-lettered during the backup. They may also reach their targets meanwhile.
+  for await (const page of source.deadLetters({ withJobStates: false })) await save('saving dead letters', page);
   await saveMessages(passes.further());
+  // Job states come last, because a saved job may need the results of those before it, as the final job of a batch does.
+  for await (const page of source.deadLetters({ withJobStates: true }))
+    if (page.jobStates?.length) await save('saving job states', page);
   return count;
 }
 

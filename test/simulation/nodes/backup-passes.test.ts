@@ -4,17 +4,19 @@ import { type LocationRequest, type Source, saveAll } from '../../../src/cli/lib
 import {
   ReadDeadLettersRequestSchema,
   ReadMessagesRequestSchema,
+  type StoreMessagesRequest,
   StoreMessagesRequestSchema,
 } from '../../../src/gen/warren/v1/admin_pb.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
+import { derivedUuid } from '../../../src/lib/digest.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
-import { readDeadLetters, readMessages } from '../../../src/protocols/grpc/admin/backup-calls.ts';
+import { readDeadLetters, readMessages, storeMessages } from '../../../src/protocols/grpc/admin/backup-calls.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { Scene } from './watched-scene.ts';
 
-/** Backs up these queues in this order. `between` runs before each read of messages. Returns the bodies of each queue. */
-async function backUp(scene: Scene, queues: readonly string[], between: (queue: string) => Promise<void>) {
+/** Backs up these queues in this order. `between` runs before each read of messages. */
+async function recordsOf(scene: Scene, queues: readonly string[], between: (queue: string) => Promise<void>) {
   const { management } = scene.watched;
   const answer = <Page>(pages: AsyncIterable<Page>) => scene.client.answer('a call', Array.fromAsync(pages));
   const source: Source = {
@@ -31,18 +33,24 @@ async function backUp(scene: Scene, queues: readonly string[], between: (queue: 
       if (request.onlyMessages) await between(request.queue!);
       yield* await answer(readMessages(management, create(ReadMessagesRequestSchema, request)));
     },
-    async *deadLettersAndJobStates() {
-      await between('dead letters');
-      yield* await answer(readDeadLetters(management, create(ReadDeadLettersRequestSchema)));
+    async *deadLetters(request) {
+      if (!request.withJobStates) await between('dead letters');
+      yield* await answer(readDeadLetters(management, create(ReadDeadLettersRequestSchema, request)));
     },
   };
+  const records: StoreMessagesRequest[] = [];
+  const add = async (_kind: string, bytes: Uint8Array) =>
+    void records.push(fromBinary(StoreMessagesRequestSchema, bytes));
+  await saveAll(source, add, () => {});
+  return records;
+}
+
+/** Returns the bodies of each queue in the backup. */
+async function backUp(...given: Parameters<typeof recordsOf>) {
   const saved: Record<string, string[]> = {};
-  const add = async (_kind: string, bytes: Uint8Array): Promise<void> => {
-    const { queue, messages } = fromBinary(StoreMessagesRequestSchema, bytes);
+  for (const { queue, messages } of await recordsOf(...given))
     for (const { block } of messages)
       saved[queue] = [...(saved[queue] ?? []), utf8Decode(decodeMessageBlock(block).body)];
-  };
-  await saveAll(source, add, () => {});
   return saved;
 }
 
@@ -116,4 +124,48 @@ it('saves a dead letter that reaches its target before the dead letters are read
     await shell.world.run(30_000);
   });
   expect(saved).toEqual({ work: ['first', 'job'] });
+});
+
+async function jobQueue() {
+  const scene = await Scene.begin({ nodes: 1 });
+  const { client, shell } = scene;
+  const declare = () =>
+    scene.queue('jobs', {
+      'x-track': text('1D'),
+      'x-message-deduplication': { type: 'boolean', value: true },
+      'x-cache-ttl': int(86_400_000),
+    });
+  await declare();
+  return {
+    scene,
+    async publish(key: string, body: string, keepsLast = true): Promise<void> {
+      const properties = encodeProperties({ messageId: key });
+      await shell.world.until('it may publish', () => client.connection.mayPublish);
+      client.publish('jobs', body, '', { properties, isKeyed: true, keepsLast, ownId: derivedUuid(body) });
+      await shell.world.run(100);
+    },
+    async restore(records: readonly StoreMessagesRequest[]): Promise<void> {
+      await scene.done(client.session.deleteQueue({ name: 'jobs', ifUnused: false, ifEmpty: false }));
+      await declare();
+      const store = storeMessages(scene.watched.management);
+      for (const record of records.toSorted((a, b) => Number(!a.jobStates) - Number(!b.jobStates)))
+        expect(await client.answer('the restore', store(record))).toMatchObject({ ok: true });
+    },
+    waiting: async () => (await backUp(scene, ['jobs'], async () => {})).jobs,
+  };
+}
+
+it('saves the result of each job that has ended before a saved job arrived', async () => {
+  const { scene, publish, restore } = await jobQueue();
+  const { results } = scene.watched.management;
+  let [last, parts] = ['', 0];
+  await publish('first', 'first');
+  const records = await recordsOf(scene, ['jobs'], async queue => {
+    if (queue === 'dead letters') return publish('other', `other ${parts}`);
+    last = `part ${++parts}`;
+    await scene.done(results.write(scene.recordOf('jobs'), last, { contentType: '', body: new Uint8Array(1) }, false));
+    await publish(`after ${last}`, `after ${last}`);
+  });
+  await restore(records);
+  expect((await scene.done(results.read(scene.recordOf('jobs'), [last]))).found).toHaveLength(1);
 });

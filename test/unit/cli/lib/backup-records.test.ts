@@ -10,7 +10,7 @@ const EMPTY: Source = {
   locations: async () => [],
   definitions: () => [{ json: Buffer.from('{}') }],
   async *read() {},
-  async *deadLettersAndJobStates() {},
+  async *deadLetters() {},
 };
 
 it('lets a backup replace only one of its own cluster, or a file that is no backup', async () => {
