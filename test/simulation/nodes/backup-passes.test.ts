@@ -169,3 +169,26 @@ it('saves the result of each job that has ended before a saved job arrived', asy
   await restore(records);
   expect((await scene.done(results.read(scene.recordOf('jobs'), [last]))).found).toHaveLength(1);
 });
+
+it('restores only the newest of the keepLast jobs that the passes have saved with one key', async () => {
+  const { scene, publish, restore, waiting } = await jobQueue();
+  await publish('page', 'running');
+  await scene.client.get('jobs', false);
+  let changes = 0;
+  await restore(
+    await recordsOf(scene, ['jobs'], async queue => {
+      if (queue === 'jobs') await publish('page', `change ${++changes}`);
+    }),
+  );
+  expect(changes).toBeGreaterThan(2);
+  expect(await waiting()).toEqual([`change ${changes}`]);
+});
+
+it('restores a keepLast job although its queue cannot tell that it is the newest', async () => {
+  const { scene, publish, restore, waiting } = await jobQueue();
+  await publish('page', 'plain', false);
+  await scene.client.get('jobs', true);
+  await publish('page', 'last');
+  await restore(await recordsOf(scene, ['jobs'], async () => {}));
+  expect(await waiting()).toEqual(['last']);
+});
