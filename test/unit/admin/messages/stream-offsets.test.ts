@@ -4,12 +4,16 @@ import { GONE, type StoredPiece } from '../../../../src/admin/messages/stored-pi
 import { withOffsets } from '../../../../src/admin/messages/stream-offsets.ts';
 import type { QueueRecord } from '../../../../src/broker/records/topology-records.ts';
 import { decoded, map, number, text } from '../../../../src/lib/layout.ts';
+import { ManualClock } from '../../../harness/manual-clock.ts';
 
 const at = (position: number, continues = false): StoredPiece => ({ ...GONE, gone: false, position, continues });
 
 it('translates each offset to the last saved message up to it, also if retention overtakes the backup', async () => {
   const offsets = Object.entries({ truncated: 9, first: 10, lost: 12, skipped: 15, large: 20, beyond: 99 });
-  const deps = { queries: { ask: async () => ({ offsets }) } } as unknown as AskingDependencies;
+  const deps = {
+    queries: { ask: async () => ({ offsets }) },
+    clock: new ManualClock(),
+  } as unknown as AskingDependencies;
   async function* pages() {
     for (const value of [[at(10), at(11)], [at(12, true)], [GONE], [at(20, true)], [at(20), at(21)]])
       yield { ok: true, value } as const;
