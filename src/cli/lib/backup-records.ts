@@ -36,6 +36,7 @@ export interface Source {
   read(request: LocationRequest): AsyncIterable<PageOfLocation>;
   deadLetters(request: {
     readonly withJobStates: boolean;
+    readonly withoutDeadLetters?: boolean;
   }): AsyncIterable<MessageInitShape<typeof StoreMessagesRequestSchema>>;
 }
 
@@ -106,7 +107,7 @@ export async function saveAll(source: Source, add: AddRecord, show: ShowProgress
   for await (const page of source.deadLetters({ withJobStates: false })) await save('saving dead letters', page);
   await saveMessages(passes.further());
   // Job states come last, because a saved job may need the results of those before it, as the final job of a batch does.
-  for await (const page of source.deadLetters({ withJobStates: true }))
+  for await (const page of source.deadLetters({ withJobStates: true, withoutDeadLetters: true }))
     if (page.jobStates?.length) await save('saving job states', page);
   return count;
 }

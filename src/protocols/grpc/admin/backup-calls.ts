@@ -49,8 +49,11 @@ export async function* readMessages(source: BackupSource, request: ReadMessagesR
   if (isContinued) yield { cursor: cursor.encode() };
 }
 
-export async function* readDeadLetters({ stored }: BackupSource, { withJobStates }: ReadDeadLettersRequest) {
-  for await (const letters of stored.readDeadLetters()) {
+export async function* readDeadLetters(
+  { stored }: BackupSource,
+  { withJobStates, withoutDeadLetters }: ReadDeadLettersRequest,
+) {
+  for await (const letters of withoutDeadLetters ? [] : stored.readDeadLetters()) {
     if (!letters.ok) throw new RefusedCall(fromBrokerError(letters.error));
     const { location, pieces } = letters.value;
     const { vhost, exchange, deadLetters } = location;
