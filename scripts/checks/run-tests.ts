@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 
 /**
- * `npm test` and `npm run test:ci`: the groups of each one after the other, and the steps of a group side by side. The first group that
+ * The parts of `npm test` and `npm run test:ci`: the groups of a part after the other, and the steps of a group side by side. The first group that
  * fails is the last one. The output ends with the first error of each failed test, and the time of each step.
  *
  * With further arguments, as in `npm test -- FILE`, it builds the program and passes them to Vitest.
@@ -37,13 +37,19 @@ const PARTS: Readonly<Record<string, Part>> = {
     ],
     checked: 'linter, types, the quick tests without nodes, and a cluster with a client of each protocol.',
   },
-  ci: {
+  slow: {
     groups: [
       [BUILD],
       [
         { name: 'promises', command: 'npm run --silent lint:promises' },
         { name: 'simulation', command: 'vitest run --project simulation --project slow-units --project installation' },
       ],
+    ],
+    checked: 'the slow tests without nodes, simulated clusters, and the installation.',
+  },
+  clusters: {
+    groups: [
+      [BUILD],
       [
         {
           name: 'clusters',
@@ -51,8 +57,7 @@ const PARTS: Readonly<Record<string, Part>> = {
         },
       ],
     ],
-    checked:
-      'the slow tests without nodes, simulated and real clusters, the installation, the data of earlier releases, and an upgrade.',
+    checked: 'real clusters, the data of earlier releases, and an upgrade.',
   },
 };
 
