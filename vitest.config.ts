@@ -12,6 +12,9 @@ const PROTOCOLS = ['test/shared-cluster/{amqplib,every-protocol}.test.ts'];
 /** It counts turns of event loops, and nodes that wait for a core take more of them. */
 const WORK = ['test/own-cluster/work-per-message.test.ts'];
 
+/** A follower must catch up while 9 MB arrive each second, which a share of a small machine cannot do. */
+const HEAVY_LOAD = ['test/own-cluster/cluster.test.ts'];
+
 /** Its fake timers would drop the callbacks of the nodes that other files leave running in their process. */
 const FAKE_TIMERS = ['test/own-cluster/client-habits.test.ts'];
 
@@ -77,11 +80,11 @@ export default defineConfig({
       project('simulation', ['test/simulation/**/*.test.ts'], { exclude: SLOW_SIMULATIONS }),
       project('slow-units', SLOW_UNITS),
       project('own-cluster', ['test/own-cluster/**/*.test.ts'], {
-        exclude: [...WORK, ...FAKE_TIMERS, ...SLOW_CLUSTERS],
+        exclude: [...WORK, ...HEAVY_LOAD, ...FAKE_TIMERS, ...SLOW_CLUSTERS],
         waits: true,
       }),
       project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS, waits: true }),
-      project('work', [...WORK, ...FAKE_TIMERS], { isAlone: true }),
+      project('work', [...WORK, ...HEAVY_LOAD, ...FAKE_TIMERS], { isAlone: true }),
       project('releases', ['test/releases/**/*.test.ts'], { waits: true }),
       // `npm run soak`
       project('slow-simulation', SLOW_SIMULATIONS),
