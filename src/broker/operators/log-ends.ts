@@ -14,7 +14,7 @@ export interface LogEnd {
   readonly term: Term;
 }
 
-/** Undefined: a leader has not responded. False also if a log has had so many terms since that it cannot tell. */
+/** Returns undefined if a leader does not respond. Returns false also if a log no longer remembers the term of the entry. */
 export async function areInLogs(ask: AskLeader, ends: readonly LogEnd[]): Promise<boolean | undefined> {
   const found = await Promise.all(
     ends.map(async ({ group, index, term }) => {
