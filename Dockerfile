@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# One node of Warren: docker build -t warren:1.1.0 .
+# One node of Warren: docker build -t warren:2.0.0 .
 # Node.js 26 gets security fixes until April 2029. The image has glibc: the key-value store has no build for musl on ARM.
 # To pin the base, give it with its digest: --build-arg BASE=node@sha256:DIGEST
 ARG BASE=node:26.15.1-bookworm-slim

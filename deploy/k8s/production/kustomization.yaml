@@ -22,7 +22,7 @@ images:
   # A pattern, which also matches if the base has set the registry.
   - name: (.*/)?warren
     # newName: registry.example.com/warren
-    newTag: 1.1.0
+    newTag: 2.0.0
 patches:
   - patch: |
       apiVersion: apps/v1

@@ -1,2 +1,2 @@
 /** The version of this release. A test compares it with package.json. */
-export const VERSION = '1.1.0';
+export const VERSION = '2.0.0';
