@@ -15,6 +15,7 @@ import { RETRIED } from '../harness/clients/retrying-worker.ts';
 import { StreamClient } from '../harness/clients/stream-client.ts';
 import { runHere, runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { LARGE_RESULT, WITHOUT_BATCHES } from '../harness/nodes/stored-batches.ts';
 import {
   accountOf,
   DIRECTORIES,
@@ -584,6 +585,43 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
     expect(await jobs.retry({ state: 'delayed' })).toBe(1);
     jobs.work((data, { name, attempt, maxAttempts }) => [data, name, attempt, maxAttempts]);
     expect(await jobs.job('retried').result()).toEqual(['retried', 'payout', 2, 2]);
+    await client.close();
+  });
+
+  if (WITHOUT_BATCHES.includes(release)) return;
+
+  it('finish a batch with the stored results, after its part on hold is retried', async () => {
+    const client = await connect(`127.0.0.1:${cluster.nodes[0]!.grpc}`);
+    const reports = await client.jobs('reports');
+    const pages = await client.jobs<string, string>('pages');
+    expect(await reports.job('report').batch()).toEqual({ done: 2, failed: 1, total: 3 });
+    const sent = Promise.withResolvers<unknown[]>();
+    pages.work(async (data, job) => {
+      if (job.name === 'send') sent.resolve([data, ...(await Array.fromAsync(job.partResults()))]);
+      return `${data} again`;
+    });
+    expect(await pages.retry({ state: 'failed' })).toBe(1);
+    expect(await sent.promise).toEqual(['to the auditor', LARGE_RESULT, 'held again', 'small']);
+    await client.stop({ timeoutMs: 10_000 });
+  });
+
+  it('have only the last job with a key, which still holds that key', async () => {
+    const client = await connect(`127.0.0.1:${cluster.nodes[0]!.grpc}`);
+    const jobs = await client.jobs<string, unknown>('index');
+    expect(await jobs.publish('third', { key: 'page' })).toMatchObject({ isDuplicate: true });
+    expect(await jobs.counts()).toMatchObject({ waiting: 1 });
+    jobs.work((data, { key, id }) => [data, key, id === key]);
+    expect(await jobs.job('page').result()).toEqual(['newer', 'page', false]);
+    await client.close();
+  });
+
+  it('keep a message at its delivery limit until its queue for failed messages exists', async () => {
+    const { client, channel } = await open(cluster, 0);
+    expect(await channel.get('at-limit')).toBe(false);
+    await channel.assertQueue('at-limit.failed');
+    expect(`${(await eventually<Message>('the dead letter', () => channel.get('at-limit.failed'))).content}`).toBe(
+      'kept',
+    );
     await client.close();
   });
 }

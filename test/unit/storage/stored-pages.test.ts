@@ -50,6 +50,7 @@ const QUEUE_FORMATS: Readonly<Record<string, number>> = {
   '0a90fe05': 15,
   '8865f1ee': 17,
   '8fb7baea': 17,
+  '69e87853': 18,
 };
 /** The format follows the queue's id. */
 const formatOf = ({ key, bytes }: Page): number => (key.kind === PageKind.queue ? bytes![6]! : 0);
