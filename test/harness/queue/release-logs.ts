@@ -1,11 +1,11 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import type { Page } from '../../../src/raft/checkpoint.ts';
 import { dump } from './shard-driver.ts';
 
-/** One file for each released commit, written by `scripts/fixtures/record-log.ts`. A file never changes. */
+/** One file for each release, written by `scripts/fixtures/record-log.ts`. A file never changes. */
 const FOLDER = join(import.meta.dirname, '../../fixtures/logs/releases');
 
 /** The payload is in hexadecimal digits. */
@@ -28,6 +28,8 @@ export interface ReleaseLog extends Load {
   /** Cut by the machine of the release. */
   readonly checkpoints: Checkpoints;
 }
+
+export const recordedCommits = (): string[] => readdirSync(FOLDER).map(name => basename(name, '.json.br'));
 
 export function readReleaseLogs(commit: string): ReleaseLog[] {
   return JSON.parse(brotliDecompressSync(readFileSync(join(FOLDER, `${commit}.json.br`))).toString());

@@ -8,6 +8,7 @@ import {
   decodePages,
   type RecordedPages,
   readReleaseLogs,
+  recordedCommits,
   replay,
 } from '../../harness/queue/release-logs.ts';
 import { restoreMachine } from '../../harness/queue/shard-driver.ts';
@@ -19,7 +20,7 @@ const WITH_TWO_WISHES = 'a874415b';
  * A log has commands, not their effects, so each later machine must decide as the release did (R22). If a log fails here, a change of
  * `src/queue` lacks a check of the version. Never record the logs again to make the test pass.
  */
-describe.each(RELEASES)('the logs of release %s', commit => {
+describe.each([...new Set([...RELEASES, ...recordedCommits()])])('the logs of release %s', commit => {
   const expectedOf = commit === WITH_TWO_WISHES ? storedAgain : (checkpoints: Checkpoints) => checkpoints;
 
   it('give its own checkpoints in a replay from the first entry', () => {
