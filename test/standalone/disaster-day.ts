@@ -273,7 +273,10 @@ async function recoverQueue(primary: Machine, standby: Machine, outbox: Outbox):
   await take('the broken worker', primary, PAYMENTS, paid);
   await followed(primary);
   const recipe = sample('standby', 'Recover a single queue').replace(TIME, before);
-  await outbox.during('one queue', primary, () => rescue('one queue', standby, recipe, {}));
+  const says = new RegExp(`^${BATCH} messages left out`, 'm');
+  await type('one queue without its ended jobs', standby, recipe, { says, variables: LOGIN });
+  const withEnded = recipe.replace(/^warren restore .*$/m, '$& --all-states');
+  await outbox.during('one queue', primary, () => rescue('one queue', standby, withEnded, {}));
   await take('one queue', primary, PAYMENTS, paid);
 }
 
