@@ -188,6 +188,7 @@ const COMMANDS: Readonly<Record<string, Command | string>> = {
   'DELETE /queues/:vhost/:queue': 'deletes the queue',
   'POST /queues/:vhost/:queue/actions': 'has no effect',
   'POST /warren/queues/:vhost/:queue/dry-run': READS,
+  'POST /warren/job-queues/:vhost/:queue/dry-run': READS,
   'POST /warren/queues/:vhost/:queue/find': READS,
   'POST /warren/queues/:vhost/:queue/history': READS,
   'POST /queues/quorum/:vhost/:queue/replicas/add': OF_SHARDS,

@@ -1,4 +1,5 @@
 import { type Argument, hasEffect } from '../../../src/broker/arguments/argument.ts';
+import { whyOnePartition } from '../../../src/broker/arguments/partition-arguments.ts';
 import { checkQueueArguments } from '../../../src/broker/arguments/queue-argument-checks.ts';
 import { QUEUE_ARGUMENTS } from '../../../src/broker/arguments/queue-arguments.ts';
 import type { Random } from '../../../src/lib/random.ts';
@@ -32,7 +33,8 @@ const fieldOf = (value: string | number | boolean): FieldValue => {
 const tableOf = (drawn: Drawn): FieldTable =>
   new Map(Object.entries(drawn).map(([name, value]) => [name, fieldOf(value)]));
 const isValid = (drawn: Drawn): boolean =>
-  checkQueueArguments({ kind: 'queue', vhost: '/', name: 'q' }, tableOf(drawn)) === undefined;
+  checkQueueArguments({ kind: 'queue', vhost: '/', name: 'q' }, tableOf(drawn)) === undefined &&
+  whyOnePartition(tableOf(drawn)) === undefined;
 
 /**
  * This argument together with another one, and with `more`. If they need a third one, such as the header of the groups, it is added.
