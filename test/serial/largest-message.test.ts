@@ -29,6 +29,8 @@ class Site {
   }
 
   async stop(): Promise<void> {
+    // This waits until the acknowledgements are stored. For the close of a connection, the node waits only 5 s.
+    await this.channel?.close();
     await this.#client?.close();
     await this.cluster?.stop();
   }
