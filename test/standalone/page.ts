@@ -211,6 +211,8 @@ async function showsLostNode(page: Page, cluster: DevCluster): Promise<Criterion
 async function worksBehindProxy(page: Page, port: number): Promise<Criterion> {
   const { server, address } = await startPrefixProxy('/tools/mq/', port);
   try {
+    // The answer to a request of the open page could renew the cookie.
+    await page.goto('about:blank');
     await page.context().clearCookies();
     await signIn(page, address);
     await page.getByRole('heading', { name: 'Overview' }).waitFor();
