@@ -110,7 +110,7 @@ async function install(): Promise<void> {
   const waits = await failureOf('kubectl -n warren delete pod warren-1 --timeout 20s');
   check('a pod that the cluster needs does not stop', waits.includes('timed out'));
   const manual = readFileSync(join(import.meta.dirname, '../..', MANUAL), 'utf8');
-  await sh(/To stop it sooner, use `([^`]+)`/.exec(manual)![1]!);
+  await sh(/To stop a pod sooner, use `([^`]+)`/.exec(manual)![1]!);
   await eventually('the pod to stop sooner', async () =>
     (await podsOf()).every(({ metadata }) => metadata.deletionTimestamp === undefined),
   );
