@@ -27,6 +27,11 @@ export class ReadCursor {
     return attempt(() => new ReadCursor(false, new Map(decoded(NUMBERS, bytes))));
   }
 
+  /** The end of this pass, so far. */
+  get reached(): LastEntries {
+    return Object.fromEntries(this.#reached);
+  }
+
   advance(numbers: LastEntries = {}): void {
     for (const [key, value] of Object.entries(numbers))
       this.#reached.set(key, Math.max(this.#reached.get(key) ?? 0, value));

@@ -1,7 +1,7 @@
 import { isStream } from '../../broker/arguments/queue-type.ts';
 import type { Actor } from '../../broker/audit/audit-trail.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { QueuedMessageRow, QueuePosition } from '../../broker/operators/queued-message.ts';
+import type { PageRequest, QueuedMessageRow, QueuedPage } from '../../broker/operators/queued-message.ts';
 import { type EarlierMessage, storeAgain } from '../../broker/operators/store-again.ts';
 import type {
   DeadLetterPageRequest,
@@ -35,6 +35,7 @@ import type { ClusterQueries } from '../rows/cluster-queries.ts';
 import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
 import { JobStateStorer, readJobStates } from './job-states.ts';
+import { MissedReplacements } from './missed-replacements.ts';
 import { type AskingDependencies, queryLeader } from './query-leader.ts';
 import type { ReadCursor } from './read-cursor.ts';
 import { type SingleQueue, SingleQueueRestore } from './single-queue-restore.ts';
@@ -135,20 +136,43 @@ export class BackupReader {
   }
 
   async *#readQueue(queue: QueueRecord, cursor?: ReadCursor): AsyncGenerator<Result<readonly StoredPiece[]>> {
+    if (isStream(queue.arguments)) {
+      const offset = cursor?.start[queue.id];
+      const from = offset === undefined ? undefined : { priority: 0, position: offset };
+      return yield* this.#readPages(queue, { from }, ({ rows }) => {
+        const last = rows.at(-1);
+        cursor?.advance(last && { [queue.id]: last.position + 1 });
+        return rows;
+      });
+    }
+    const missed = new MissedReplacements();
+    yield* this.#readPages(queue, { from: undefined, afterEntries: cursor?.start }, page => {
+      cursor?.advance(page.lastEntries);
+      missed.note(page);
+      return page.rows;
+    });
+    const { after } = missed;
+    if (cursor === undefined || after === undefined) return;
+    const search = { from: undefined, replacements: { after, through: cursor.reached } };
+    yield* this.#readPages(queue, search, ({ rows }) => rows.filter(row => missed.isMissed(row)));
+  }
+
+  /** `toSave` gets each page, and chooses among its rows. */
+  async *#readPages(
+    queue: QueueRecord,
+    { from, ...wanted }: Pick<PageRequest, 'from' | 'afterEntries' | 'replacements'>,
+    toSave: (page: QueuedPage) => readonly QueuedMessageRow[],
+  ): AsyncGenerator<Result<readonly StoredPiece[]>> {
     const hasOffsets = isStream(queue.arguments);
-    const [offset, afterEntries] = hasOffsets ? [cursor?.start[queue.id], undefined] : [undefined, cursor?.start];
-    let from: QueuePosition | undefined = offset === undefined ? undefined : { priority: 0, position: offset };
     do {
-      const request = { from, afterEntries, countMax: COUNT, skip: 0, bytesMax: PIECE_BYTES, areNoted: true };
+      const request = { from, ...wanted, countMax: COUNT, skip: 0, bytesMax: PIECE_BYTES, areNoted: true };
       const page = await queryLeader(this.#deps, 'messages', queue, request, TRIES_MAX);
       if (!page.ok) {
         yield page;
         return;
       }
-      const last = page.value.rows.at(-1);
-      cursor?.advance(hasOffsets ? last && { [queue.id]: last.position + 1 } : page.value.lastEntries);
       const pieces: StoredPiece[] = [];
-      for (const row of page.value.rows) {
+      for (const row of toSave(page.value)) {
         const hasHeader = seemsToNeedRelease(decodeMessageBlock(row.block).properties);
         pieces.push({
           ...pieceOf(row, row.block.length),

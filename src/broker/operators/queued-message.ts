@@ -56,6 +56,8 @@ export interface QueuedPage {
   readonly rows: readonly QueuedMessageRow[];
   /** The newest entries of this page's messages, if the request has `afterEntries`. */
   readonly lastEntries?: LastEntries | undefined;
+  /** With `lastEntries`: the log of the page, its last applied entry, and whether a message could then replace another one. */
+  readonly readAt?: { readonly log: string; readonly entry: number; readonly reusesPositions: boolean } | undefined;
   /** Undefined on the last page. */
   readonly next: QueuePosition | undefined;
 }
@@ -96,6 +98,8 @@ export interface PageRequest {
   readonly areNoted?: boolean;
   /** Only messages that have arrived after these entries. Not for streams. */
   readonly afterEntries?: LastEntries | undefined;
+  /** Only messages that can have replaced others, and have arrived in this span. The keys of `after` are the logs of `readAt`. */
+  readonly replacements?: { readonly after: LastEntries; readonly through: LastEntries } | undefined;
   /** Whether the stack traces of the failures are read, too. */
   readonly withStackTraces?: boolean;
 }

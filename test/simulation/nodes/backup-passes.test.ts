@@ -15,8 +15,13 @@ import { readDeadLetters, readMessages, storeMessages } from '../../../src/proto
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { Scene } from './watched-scene.ts';
 
-/** Backs up these queues in this order. `between` runs before each read of messages. */
-async function recordsOf(scene: Scene, queues: readonly string[], between: (queue: string) => Promise<void>) {
+/** Backs up these queues in this order. `between` runs before each read of messages, and `afterPage` after each of its pages. */
+async function recordsOf(
+  scene: Scene,
+  queues: readonly string[],
+  between: (queue: string) => Promise<void>,
+  afterPage = async (_queue: string) => {},
+) {
   const { management } = scene.watched;
   const answer = <Page>(pages: AsyncIterable<Page>) => scene.client.answer('a call', Array.fromAsync(pages));
   const source: Source = {
@@ -31,7 +36,13 @@ async function recordsOf(scene: Scene, queues: readonly string[], between: (queu
     definitions: () => [],
     async *read(request: LocationRequest) {
       if (request.onlyMessages) await between(request.queue!);
-      yield* await answer(readMessages(management, create(ReadMessagesRequestSchema, request)));
+      const pages = readMessages(management, create(ReadMessagesRequestSchema, request));
+      for (;;) {
+        const page = await scene.client.answer('a page', pages.next());
+        if (page.done) return;
+        yield page.value;
+        if ('messages' in page.value) await afterPage(request.queue!);
+      }
     },
     async *deadLetters(request) {
       if (!request.withJobStates) await between('dead letters');
@@ -191,4 +202,73 @@ it('restores a keepLast job although its queue cannot tell that it is the newest
   await publish('page', 'last');
   await restore(await recordsOf(scene, ['jobs'], async () => {}));
   expect(await waiting()).toEqual(['last']);
+});
+
+/** Three pages of a backup. */
+const MANY = Array.from({ length: 450 }, (_, i) => `${i}`);
+
+/** Returns an `afterPage` that runs one of these after each page. */
+const inTurn =
+  (...steps: (() => Promise<void>)[]) =>
+  async () =>
+    steps.shift()?.();
+
+it('saves a keepLast job that replaces one which the pass has read, and no newer job twice', async () => {
+  const { scene, publish, restore, waiting } = await jobQueue();
+  for (const key of MANY) await publish(key, key);
+  const afterPage = inTurn(async () => {
+    await publish('0', 'replaces a read job');
+    await publish('449', 'replaces an unread job');
+    await publish('new', 'new');
+    await publish('plain', 'plain', false);
+  });
+  await restore(await recordsOf(scene, ['jobs'], async () => {}, afterPage));
+  const expected = ['replaces a read job', ...MANY.slice(1, -1), 'replaces an unread job', 'new', 'plain'];
+  expect(await waiting()).toEqual(expected);
+});
+
+it.for([1, 3])(
+  'saves each replacement once, in a queue with %i partitions that keeps the last message',
+  async parts => {
+    const scene = await Scene.begin();
+    await scene.queue('last', {
+      'x-message-deduplication': { type: 'boolean', value: true },
+      'x-deduplication-keep': text('last'),
+      ...(parts > 1 && { 'x-parts': int(parts) }),
+    });
+    await scene.shell.world.run(2_000);
+    const ids = Array.from({ length: parts * 250 }, (_, i) => `${i}`);
+    for (const id of ids) await publish(scene, 'last', id);
+    const [replacing, added] = [ids.slice(0, 20), ids.slice(0, 20).map(id => `new ${id}`)];
+    const afterPage = inTurn(async () => {
+      for (const id of replacing) await publish(scene, 'last', `second ${id}`, 0, id);
+      for (const id of added) await publish(scene, 'last', id);
+    });
+    const { last } = await backUp(scene, ['last'], async () => {}, afterPage);
+    const late = [...replacing.map(id => `second ${id}`), ...added];
+    expect(last!.filter(body => !ids.includes(body)).sort()).toEqual(late.sort());
+    expect(new Set(last).size).toBe(last!.length);
+  },
+);
+
+it('saves no job twice if the keys of a queue come and go during a pass', async () => {
+  const { scene, publish: publishKeyed } = await jobQueue();
+  const { client, shell } = scene;
+  const publishPlain = async (bodies: readonly string[]): Promise<void> => {
+    for (const body of bodies) {
+      await shell.world.until('it may publish', () => client.connection.mayPublish);
+      client.publish('jobs', body, '', { properties: encodeProperties({ messageId: body }) });
+    }
+    await shell.world.until('the confirms', () => client.unanswered === 0);
+  };
+  await publishKeyed('first', 'first');
+  await publishPlain(MANY.slice(0, 250));
+  const afterPage = inTurn(
+    async () => {
+      await client.get('jobs', true);
+      await publishPlain(MANY.slice(250));
+    },
+    () => publishKeyed('last', 'last'),
+  );
+  expect((await backUp(scene, ['jobs'], async () => {}, afterPage)).jobs).toEqual(['first', ...MANY, 'last']);
 });
