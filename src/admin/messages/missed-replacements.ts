@@ -1,6 +1,8 @@
 import type { LastEntries, QueuedMessageRow, QueuedPage } from '../../broker/operators/queued-message.ts';
 
-const keyOf = ({ position, entry }: QueuedMessageRow): string => `${position} ${entry}`;
+/** The position in the queue would not do, because a deferred message changes it. */
+const keyOf = (log: string, { entry, positionInEntry }: QueuedMessageRow): string =>
+  `${log} ${entry} ${positionInEntry}`;
 
 /**
  * A message can replace one that a pass of a backup has already read. If the pass then reads a newer message, its cursor is beyond the
@@ -8,30 +10,30 @@ const keyOf = ({ position, entry }: QueuedMessageRow): string => `${position} ${
  * A restore stores each copy, so the search leaves out those that the pass has saved.
  */
 export class MissedReplacements {
-  /** For each log, the entry since which messages can have replaced others. */
+  /** For each log, the last entry before which no replacement is missed. */
   readonly #since = new Map<string, number>();
   /** The messages that have arrived since then, and are saved. */
   readonly #saved = new Set<string>();
-  #isBehindCursor = false;
+  #mayHaveMissed = false;
 
   /** The entries after which the search begins. Undefined: the next pass finds all replacements. */
   get after(): LastEntries | undefined {
-    return this.#isBehindCursor ? Object.fromEntries(this.#since) : undefined;
+    return this.#mayHaveMissed ? Object.fromEntries(this.#since) : undefined;
   }
 
   /** Takes each page of the pass. */
   note({ rows, lastEntries = {}, readAt }: QueuedPage): void {
     if (readAt === undefined) return;
-    if (!readAt.reusesPositions) {
-      this.#since.delete(readAt.log);
-      return;
-    }
-    const since = this.#since.getOrInsert(readAt.log, readAt.entry);
-    for (const row of rows) if (row.entry! > since) this.#saved.add(keyOf(row));
-    this.#isBehindCursor ||= Object.values(lastEntries).some(entry => entry > since);
+    const { log, entry, reusesPositions } = readAt;
+    // A queue that does not reuse positions holds no replacement, so most passes remember nothing.
+    if (!reusesPositions || !this.#since.has(log)) this.#since.set(log, entry);
+    const since = this.#since.get(log)!;
+    for (const row of rows) if (row.entry! > since) this.#saved.add(keyOf(log, row));
+    this.#mayHaveMissed ||= Object.values(lastEntries).some(last => last > since);
   }
 
-  isMissed(row: QueuedMessageRow): boolean {
-    return !this.#saved.has(keyOf(row));
+  /** Returns the rows of a page of the search that the pass has not saved. */
+  among({ rows, readAt }: QueuedPage): readonly QueuedMessageRow[] {
+    return rows.filter(row => !this.#saved.has(keyOf(readAt!.log, row)));
   }
 }

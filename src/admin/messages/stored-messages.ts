@@ -154,7 +154,7 @@ export class BackupReader {
     const { after } = missed;
     if (cursor === undefined || after === undefined) return;
     const search = { from: undefined, replacements: { after, through: cursor.reached } };
-    yield* this.#readPages(queue, search, ({ rows }) => rows.filter(row => missed.isMissed(row)));
+    yield* this.#readPages(queue, search, page => missed.among(page));
   }
 
   /** `toSave` gets each page, and chooses among its rows. */
@@ -192,12 +192,13 @@ export class BackupReader {
   }
 
   async *#restOf(queue: QueueRecord, message: QueuedMessageRow): AsyncGenerator<Result<StoredPiece>> {
-    const { priority, position } = message;
+    const { priority, position, entry } = message;
     for (let through = message.block.length; through < message.length;) {
       const request = { from: { priority, position }, countMax: 1, skip: through, bytesMax: PIECE_BYTES };
       const page = await queryLeader(this.#deps, 'messages', queue, request, TRIES_MAX);
       const row = page.ok ? page.value.rows[0] : undefined;
-      if (row?.position !== position || row.priority !== priority) {
+      const isReplaced = entry !== undefined && entry !== (row?.entry ?? entry);
+      if (row?.position !== position || row.priority !== priority || isReplaced) {
         // A backup goes on after a lost queue, and a restore would append the next message to the pieces of this one.
         yield { ok: true, value: GONE };
         if (!page.ok) yield page;

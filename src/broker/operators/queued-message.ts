@@ -15,8 +15,10 @@ export interface QueuedMessageRow extends QueuePosition {
   readonly isReady: boolean;
   /** The end of the delay before the next delivery. */
   readonly restsUntilMs?: number | undefined;
-  /** The entry of the queue's log with which the message arrived, if a newer one can take its position. */
+  /** The entry of the queue's log with which the message arrived, if a newer one can take its position, or notes were requested. */
   readonly entry?: number | undefined;
+  /** The place of the body in that entry, if notes were requested. */
+  readonly positionInEntry?: number | undefined;
   /** The number of times that the message returned to the queue. */
   readonly returns: number;
   /** The last failed attempt, if it is known. */
@@ -54,9 +56,9 @@ export type LastEntries = Readonly<Record<string, number>>;
 
 export interface QueuedPage {
   readonly rows: readonly QueuedMessageRow[];
-  /** The newest entries of this page's messages, if the request has `afterEntries`. */
+  /** For a pass of a backup: the newest entries of this page's messages. */
   readonly lastEntries?: LastEntries | undefined;
-  /** With `lastEntries`: the log of the page, its last applied entry, and whether a message could then replace another one. */
+  /** For a pass of a backup: the log of the page, its last applied entry, and whether a message could then replace another one. */
   readonly readAt?: { readonly log: string; readonly entry: number; readonly reusesPositions: boolean } | undefined;
   /** Undefined on the last page. */
   readonly next: QueuePosition | undefined;
@@ -98,7 +100,7 @@ export interface PageRequest {
   readonly areNoted?: boolean;
   /** Only messages that have arrived after these entries. Not for streams. */
   readonly afterEntries?: LastEntries | undefined;
-  /** Only messages that can have replaced others, and have arrived in this span. The keys of `after` are the logs of `readAt`. */
+  /** Only messages that have arrived in this span, and so can have replaced others. The keys of `after` are the logs of `readAt`. */
   readonly replacements?: { readonly after: LastEntries; readonly through: LastEntries } | undefined;
   /** Whether the stack traces of the failures are read, too. */
   readonly withStackTraces?: boolean;

@@ -1,5 +1,6 @@
 import { create, fromBinary } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
+import { MissedReplacements } from '../../../src/admin/messages/missed-replacements.ts';
 import { type LocationRequest, type Source, saveAll } from '../../../src/cli/lib/backup-records.ts';
 import {
   ReadDeadLettersRequestSchema,
@@ -14,6 +15,11 @@ import { encodeProperties } from '../../../src/message/properties.ts';
 import { readDeadLetters, readMessages, storeMessages } from '../../../src/protocols/grpc/admin/backup-calls.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { Scene } from './watched-scene.ts';
+
+const KEEPS_LAST = {
+  'x-message-deduplication': { type: 'boolean', value: true },
+  'x-deduplication-keep': text('last'),
+} as const;
 
 /** Backs up these queues in this order. `between` runs before each read of messages, and `afterPage` after each of its pages. */
 async function recordsOf(
@@ -87,7 +93,7 @@ it('saves a message that is passed on to a queue that was read, and no other one
     parts: { 'x-parts': int(3) },
     stream: { 'x-queue-type': text('stream') },
     moved: {},
-    last: { 'x-message-deduplication': { type: 'boolean', value: true }, 'x-deduplication-keep': text('last') },
+    last: KEEPS_LAST,
   } as const;
   const names = Object.keys(targets);
   for (const [name, settings] of Object.entries(targets)) await scene.queue(name, settings);
@@ -154,6 +160,17 @@ async function jobQueue() {
       await shell.world.until('it may publish', () => client.connection.mayPublish);
       client.publish('jobs', body, '', { properties, isKeyed: true, keepsLast, ownId: derivedUuid(body) });
       await shell.world.run(100);
+    },
+    async publishWithoutKeys(bodies: readonly string[]): Promise<void> {
+      for (const body of bodies) {
+        await shell.world.until('it may publish', () => client.connection.mayPublish);
+        client.publish('jobs', body, '', { properties: encodeProperties({ messageId: body }) });
+      }
+      await shell.world.until('the confirms', () => client.unanswered === 0);
+    },
+    async takeFirst(): Promise<void> {
+      await client.get('jobs', true);
+      await shell.world.run(1_000);
     },
     async restore(records: readonly StoreMessagesRequest[]): Promise<void> {
       await scene.done(client.session.deleteQueue({ name: 'jobs', ifUnused: false, ifEmpty: false }));
@@ -227,48 +244,87 @@ it('saves a keepLast job that replaces one which the pass has read, and no newer
   expect(await waiting()).toEqual(expected);
 });
 
-it.for([1, 3])(
-  'saves each replacement once, in a queue with %i partitions that keeps the last message',
-  async parts => {
-    const scene = await Scene.begin();
-    await scene.queue('last', {
-      'x-message-deduplication': { type: 'boolean', value: true },
-      'x-deduplication-keep': text('last'),
-      ...(parts > 1 && { 'x-parts': int(parts) }),
-    });
-    await scene.shell.world.run(2_000);
-    const ids = Array.from({ length: parts * 250 }, (_, i) => `${i}`);
-    for (const id of ids) await publish(scene, 'last', id);
-    const [replacing, added] = [ids.slice(0, 20), ids.slice(0, 20).map(id => `new ${id}`)];
-    const afterPage = inTurn(async () => {
-      for (const id of replacing) await publish(scene, 'last', `second ${id}`, 0, id);
-      for (const id of added) await publish(scene, 'last', id);
-    });
-    const { last } = await backUp(scene, ['last'], async () => {}, afterPage);
-    const late = [...replacing.map(id => `second ${id}`), ...added];
-    expect(last!.filter(body => !ids.includes(body)).sort()).toEqual(late.sort());
-    expect(new Set(last).size).toBe(last!.length);
-  },
-);
+/** Two pages in each partition. */
+async function queueThatKeepsLast(parts = 1, more = {}) {
+  const scene = await Scene.begin();
+  await scene.queue('last', { ...KEEPS_LAST, ...(parts > 1 && { 'x-parts': int(parts) }), ...more });
+  await scene.shell.world.run(2_000);
+  const ids = Array.from({ length: parts * 250 }, (_, i) => `${i}`);
+  for (const id of ids) await publish(scene, 'last', id);
+  const saved = async (...steps: (() => Promise<void>)[]) =>
+    (await backUp(scene, ['last'], async () => {}, inTurn(...steps))).last!;
+  return { scene, ids, saved };
+}
+
+it.for([1, 3])('saves each replacement once in a queue that keeps the last message, with x-parts %i', async parts => {
+  const { scene, ids, saved } = await queueThatKeepsLast(parts);
+  const replaced = ids.slice(0, 20);
+  const bodies = await saved(async () => {
+    for (const id of replaced) await publish(scene, 'last', `second ${id}`, 0, id);
+    for (const id of replaced) await publish(scene, 'last', `new ${id}`);
+  });
+  const late = replaced.flatMap(id => [`second ${id}`, `new ${id}`]);
+  expect(bodies.filter(body => !ids.includes(body)).sort()).toEqual(late.sort());
+  expect(new Set(bodies).size).toBe(bodies.length);
+});
+
+it('leaves a message that arrives after the last page to the next pass', async () => {
+  const { scene, ids, saved } = await queueThatKeepsLast();
+  const bodies = await saved(
+    () => publish(scene, 'last', 'new'),
+    () => publish(scene, 'last', 'newer'),
+  );
+  expect(bodies).toEqual([...ids, 'new', 'newer']);
+});
+
+it('does not take a saved message for a replacement when its deferral ends', async () => {
+  const { scene, ids, saved } = await queueThatKeepsLast(1, { 'x-max-length': int(10_000) });
+  const { client, shell } = scene;
+  const bodies = await saved(
+    async () => {
+      const headers = table({ 'x-opt-deferred-time': text(`${Math.round(client.node.clock.wallMs()) + 5_000}`) });
+      client.publish('last', 'deferred', '', { properties: encodeProperties({ headers }), headers: () => headers });
+      await shell.world.run(100);
+    },
+    () => shell.world.run(10_000),
+  );
+  expect(bodies).toEqual([...ids, 'deferred']);
+});
 
 it('saves no job twice if the keys of a queue come and go during a pass', async () => {
-  const { scene, publish: publishKeyed } = await jobQueue();
-  const { client, shell } = scene;
-  const publishPlain = async (bodies: readonly string[]): Promise<void> => {
-    for (const body of bodies) {
-      await shell.world.until('it may publish', () => client.connection.mayPublish);
-      client.publish('jobs', body, '', { properties: encodeProperties({ messageId: body }) });
-    }
-    await shell.world.until('the confirms', () => client.unanswered === 0);
-  };
-  await publishKeyed('first', 'first');
-  await publishPlain(MANY.slice(0, 250));
+  const { scene, publish, publishWithoutKeys, takeFirst } = await jobQueue();
+  await publish('first', 'first');
+  await publishWithoutKeys(MANY.slice(0, 250));
   const afterPage = inTurn(
-    async () => {
-      await client.get('jobs', true);
-      await publishPlain(MANY.slice(250));
-    },
-    () => publishKeyed('last', 'last'),
+    () => takeFirst().then(() => publishWithoutKeys(MANY.slice(250))),
+    () => publish('last', 'last'),
   );
   expect((await backUp(scene, ['jobs'], async () => {}, afterPage)).jobs).toEqual(['first', ...MANY, 'last']);
+});
+
+it('searches from the last page before the first key, which a job of 1.1.0 gets only when it is replaced', () => {
+  const missed = new MissedReplacements();
+  const note = (entry: number, reusesPositions: boolean) =>
+    missed.note({
+      rows: [],
+      next: undefined,
+      lastEntries: { list: entry },
+      readAt: { log: 'log', entry, reusesPositions },
+    });
+  note(10, false);
+  note(20, false);
+  expect(missed.after).toBeUndefined();
+  note(30, true);
+  expect(missed.after).toEqual({ log: 20 });
+});
+
+it.for([700_000, 600_000])('does not join the pieces of a message and of a replacement of %i bytes', async bytes => {
+  const scene = await Scene.begin({ nodes: 1 });
+  await scene.queue('last', KEEPS_LAST);
+  await publish(scene, 'last', 'a'.repeat(700_000), 0, 'id');
+  const afterPage = inTurn(() => publish(scene, 'last', 'b'.repeat(bytes), 0, 'id'));
+  const pieces = (await recordsOf(scene, ['last'], async () => {}, afterPage)).flatMap(({ messages }) => messages);
+  expect(pieces.map(({ gone }) => gone)).toEqual([false, true, false, false]);
+  const { body } = decodeMessageBlock(Buffer.concat(pieces.slice(2).map(({ block }) => block)));
+  expect(utf8Decode(body)).toBe('b'.repeat(bytes));
 });
