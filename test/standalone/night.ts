@@ -7,7 +7,7 @@ import { parseArgs, promisify } from 'node:util';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
-import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { NightReceipts } from '../harness/load/night-receipts.ts';
 import { CELERY_PACKAGE, NightShop } from '../harness/load/night-shop.ts';
 import { type BuildPatch, buildCommit, makeBuild, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
@@ -236,6 +236,7 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
   await standbyCaughtUp(cluster);
   progress(await warrenAt(cluster, PRIMARY[0]!, 'status'));
   const [left, logged] = [await problemsOf(cluster), loggedErrors(cluster)];
+  const slow = left.filter(text => /^\w+: node \S+ (is|was) slow because of its /.test(text));
   for (const line of logged.slice(0, 20)) progress(line);
   // From the first round of the second half to the last one. A short run compares its last two rounds, if it has them.
   const rounds = Math.floor(MINUTES / round.length);
@@ -248,7 +249,8 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
     note('backups whose node was away', backups.interrupted),
     none('backups that failed otherwise, or lack messages', backups.wrong),
     none('errors in warren status at the end of a minute', errors.length),
-    none('problems in warren status at the end', left.length),
+    speed(none('slow nodes in warren status at the end', slow.length)),
+    none('other problems in warren status at the end', left.length - slow.length),
     none('errors in the logs of the nodes', logged.length),
     ...growth.criteria(round.length, distance, allowed),
   ];
