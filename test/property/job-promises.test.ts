@@ -25,7 +25,10 @@ it.each([1028, 139378560, 146200640])(
   },
 );
 
-it.each(seeds(1).flatMap(seed => [false, true].map(isUpgraded => ({ seed, isUpgraded }))))(
+/** A job with one attempt is on its way to a worker that crashes. */
+const UNSEEN_JOB = { seed: 465122567, isUpgraded: false };
+
+it.each([...seeds(1).flatMap(seed => [false, true].map(isUpgraded => ({ seed, isUpgraded }))), UNSEEN_JOB])(
   'those about keys and ids hold beside schedules, replays, redrives and failovers: %j',
   async ({ seed, isUpgraded }) => {
     const { violation, ownIds, sharedIds, runs, replayed, results, backoffs } = await runKeyedJobs(

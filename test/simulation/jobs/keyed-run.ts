@@ -161,6 +161,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
       letterSessions = (isWorking ? KEYED_NAMES : []).map(queue => {
         const session: BrokerSession = openSession(letters, delivery => {
           const { number } = delivery;
+          ids.deadLettered(delivery);
           orders.reachedWorkFailed(jobIn(delivery).job.number);
           world.schedule(0, () => letterSessions.includes(session) && session.settle(1, number, number, 'settle'));
         });

@@ -3,6 +3,7 @@ import type { SessionAccess } from '../../../src/broker/access/session-access.ts
 import type { Delivery, Result } from '../../../src/broker/port/broker.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
 import { isUuid } from '../../../src/lib/uuid.ts';
+import { textOf } from '../../../src/message/field-table.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
 import { keyIn } from '../../../src/message/own-id.ts';
 import { decodeProperties } from '../../../src/message/properties.ts';
@@ -31,6 +32,8 @@ export class OwnIds {
   readonly broken: string[] = [];
   /** By id: the job that a worker has received with it. */
   readonly #jobs = new Map<string, string>();
+  /** By id: the body of a dead letter whose worker has crashed. */
+  readonly #crashed = new Map<string, string>();
   readonly #handles: Handle[] = [];
   /** Runs that are due from this second on must have ids of their own. */
   ownRunsFromS = Number.POSITIVE_INFINITY;
@@ -64,6 +67,13 @@ export class OwnIds {
     return job;
   }
 
+  deadLettered({ content }: Delivery): void {
+    const { body, properties } = decodeMessageBlock(content);
+    const { messageId = '', headers } = decodeProperties(properties)!;
+    if (textOf(headers?.get('x-failure-reason')) === 'consumer disconnected')
+      this.#crashed.set(messageId, utf8Decode(body));
+  }
+
   /** Reads the state of each handle, when all jobs have ended. */
   async judge(
     { states }: Management,
@@ -84,8 +94,9 @@ export class OwnIds {
       const result = status?.result && Buffer.from(status.result.body).toString();
       if (result !== undefined) this.counts.results++;
       const ran = this.#jobs.get(id!);
-      // A job that no worker has received was cancelled.
-      const isOwn = ran === undefined ? status?.state === 'cancelled' : ran === body && status !== undefined;
+      // A job that no worker has received was cancelled, or has used its attempts on the way to workers that crashed.
+      const unseenEnd = this.#crashed.get(id!) === body ? 'delivery_limit' : 'cancelled';
+      const isOwn = ran === undefined ? status?.state === unseenEnd : ran === body && status !== undefined;
       if (!isOwn || (status?.state === 'done' && result !== body))
         this.broken.push(`the handle of ${body} reports ${status?.state} with the result ${result}`);
     };
