@@ -107,7 +107,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
   };
   const letters = await connect();
   let letterSessions: BrokerSession[] = [];
-  let [requests, sequence, crashes, kills] = [0, 0, 0, 0];
+  let [requests, sequence, kills] = [0, 0, 0];
   const publisher = openSession(await connect(), () => {});
 
   const application: KeyedApplication = {
@@ -119,7 +119,8 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
       const headers = tableOf(values);
       while (!shop.connection.mayPublish) await wait(10);
       return new Promise(resolve => {
-        const [body, isUpgraded] = [JSON.stringify(job), hasOwnIds()];
+        const [body, isUpgraded, sentMs] = [JSON.stringify(job), hasOwnIds(), shop.node.clock.wallMs()];
+        const attempts = rules.attempts ?? KEYED_QUEUES[queue].settings['delivery-limit'] + 1;
         const publish = {
           ...plainPublish(queue, body, { sequence: ++sequence }),
           properties: encodeProperties({ headers, messageId: key }),
@@ -129,7 +130,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
           ownId: derivedUuid(job.number),
         };
         const ended: OnPublishEnd = (end, id) => {
-          ids.published({ queue, key, id, body, isDuplicate: end === 'duplicate', isUpgraded });
+          ids.published({ queue, key, id, body, isDuplicate: end === 'duplicate', isUpgraded, sentMs, attempts });
           resolve(end === 'duplicate');
         };
         assert(publisher.publish(publish, ended) === 'routed', 'a job is refused');
@@ -161,7 +162,6 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
       letterSessions = (isWorking ? KEYED_NAMES : []).map(queue => {
         const session: BrokerSession = openSession(letters, delivery => {
           const { number } = delivery;
-          ids.deadLettered(delivery);
           orders.reachedWorkFailed(jobIn(delivery).job.number);
           world.schedule(0, () => letterSessions.includes(session) && session.settle(1, number, number, 'settle'));
         });
@@ -180,7 +180,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
   const startWorker = (connection: BrokerConnection): void => {
     const running = new Set<ReturnType<KeyedOrders['began']>>();
     const crash = (): void => {
-      crashes++;
+      ids.crashesMs.push(shop.node.clock.wallMs());
       for (const end of running) end(world.nowMs, false);
       connections.delete(connection);
       void connection.close('failed');
@@ -295,7 +295,7 @@ export async function runKeyedJobs(seed: number, count: number, isUpgraded: bool
     ...orders.counts,
     ...ids.counts,
     ...changes.counts,
-    crashes,
+    crashes: ids.crashesMs.length,
     kills,
     violation: broken ? `${KEYED_PROMISES[broken.promise]}: ${broken.text}` : (ids.broken[0] ?? changes.broken[0]),
   };

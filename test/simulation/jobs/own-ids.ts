@@ -3,7 +3,6 @@ import type { SessionAccess } from '../../../src/broker/access/session-access.ts
 import type { Delivery, Result } from '../../../src/broker/port/broker.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
 import { isUuid } from '../../../src/lib/uuid.ts';
-import { textOf } from '../../../src/message/field-table.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
 import { keyIn } from '../../../src/message/own-id.ts';
 import { decodeProperties } from '../../../src/message/properties.ts';
@@ -25,15 +24,20 @@ export interface Handle {
   readonly isDuplicate: boolean;
   /** Whether the publisher's node knew that the upgrade was finished. */
   readonly isUpgraded: boolean;
+  readonly sentMs: number;
+  readonly attempts: number;
 }
+
+/** A queue can deliver to a worker for this long after its crash. */
+const UNNOTICED_MS = 100;
 
 export class OwnIds {
   readonly counts = { ownIds: 0, sharedIds: 0, runs: 0, replayed: 0, results: 0 };
   readonly broken: string[] = [];
+  /** The times at which workers have crashed. */
+  readonly crashesMs: number[] = [];
   /** By id: the job that a worker has received with it. */
   readonly #jobs = new Map<string, string>();
-  /** By id: the body of a dead letter whose worker has crashed. */
-  readonly #crashed = new Map<string, string>();
   readonly #handles: Handle[] = [];
   /** Runs that are due from this second on must have ids of their own. */
   ownRunsFromS = Number.POSITIVE_INFINITY;
@@ -67,13 +71,6 @@ export class OwnIds {
     return job;
   }
 
-  deadLettered({ content }: Delivery): void {
-    const { body, properties } = decodeMessageBlock(content);
-    const { messageId = '', headers } = decodeProperties(properties)!;
-    if (textOf(headers?.get('x-failure-reason')) === 'consumer disconnected')
-      this.#crashed.set(messageId, utf8Decode(body));
-  }
-
   /** Reads the state of each handle, when all jobs have ended. */
   async judge(
     { states }: Management,
@@ -89,14 +86,17 @@ export class OwnIds {
       if (isDuplicate && id !== undefined && byId.get(id)?.key !== key)
         this.broken.push(`the duplicate ${body} names a job without its key`);
     }
-    const check = async ({ queue, id, body }: Handle): Promise<void> => {
+    const check = async ({ queue, id, body, sentMs, attempts }: Handle): Promise<void> => {
       const [status] = (await answer(() => states.read(access, { vhost: '/', queue, id: id!, onlyId: true }))).found;
       const result = status?.result && Buffer.from(status.result.body).toString();
       if (result !== undefined) this.counts.results++;
       const ran = this.#jobs.get(id!);
-      // A job that no worker has received was cancelled, or has used its attempts on the way to workers that crashed.
-      const unseenEnd = this.#crashed.get(id!) === body ? 'delivery_limit' : 'cancelled';
-      const isOwn = ran === undefined ? status?.state === unseenEnd : ran === body && status !== undefined;
+      // A job that no worker has received was cancelled, or has used each attempt on the way to a worker that crashed.
+      const hasMetCrashes =
+        status?.state === 'delivery_limit' &&
+        this.crashesMs.filter(ms => ms > sentMs - UNNOTICED_MS && ms <= status.atMs).length >= attempts;
+      const isOwn =
+        ran === undefined ? status?.state === 'cancelled' || hasMetCrashes : ran === body && status !== undefined;
       if (!isOwn || (status?.state === 'done' && result !== body))
         this.broken.push(`the handle of ${body} reports ${status?.state} with the result ${result}`);
     };
